@@ -6,7 +6,7 @@
 #   sudo make check       the tests before a commit; docs/internals/testing.md has the other suites
 #   sudo make lint        clang-format, shellcheck, clang-tidy, and a build with clang
 #   make                  the programs, in build/
-#   make console          the web console, in build/console/; needs Node.js and the npm registry
+#   make console          the web console, in build/console/; needs Node.js 26 and the npm registry
 #   sudo make install     PREFIX=/usr and DESTDIR: packaging/install.mk
 #   make deb, make dist   Debian packages and a source archive: packaging/release.mk
 #   make SAN=address,undefined ...    the same with sanitizers, in a folder of its own below build/
@@ -29,13 +29,22 @@ export WERROR ?=
 # The processor that the programs are for, as `uname -m` names it.
 TARGET_CPU := $(or $(firstword $(subst -, ,$(shell $(CC) -dumpmachine 2> /dev/null))),$(shell uname -m))
 
+# Checked by the first compilation, because installing the module's source needs no compiler.
+is_clang         := $(findstring clang,$(CC))
+compiler_major    = $(firstword $(subst ., ,$(shell $(CC) -dumpversion 2> /dev/null)))
+compiler_is_new  := $(shell [ 0$(compiler_major) -ge $(if $(is_clang),22,16) ] && echo yes)
+check_compiler    = $(if $(compiler_is_new),,$(error lunfs needs GCC 16 or clang 22, and $(CC) is \
+                    $(or $(compiler_major:%=version %),not installed); choose another with CC=))
+
 WARNINGS := -Wall -Wextra $(WERROR) -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
             -Wpointer-arith -Wwrite-strings -Wvla -Wundef -Wformat=2 -Wno-format-nonliteral
 # The kernel's structures that end in a flexible array are embedded in front of their entries.
-WARNINGS += $(if $(findstring clang,$(CC)),-Wno-gnu-variable-sized-type-not-at-end)
+WARNINGS += $(if $(is_clang),-Wno-gnu-variable-sized-type-not-at-end)
 OPTIMISE ?= $(if $(SAN),-O1,-O2) -g
-CFLAGS   += -std=gnu11 $(OPTIMISE) $(WARNINGS) -fno-strict-aliasing -fno-common -D_GNU_SOURCE \
+CFLAGS   += -std=gnu23 $(OPTIMISE) $(WARNINGS) -fno-strict-aliasing -fno-common -D_GNU_SOURCE \
             -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314 -I. -ffunction-sections -fdata-sections
+# An initializer clears all of a union, and the padding, as clang does: structures are compared and sent whole.
+CFLAGS   += $(if $(is_clang),,-fzero-init-padding-bits=all)
 # A dependency file must also apply when BUILD is spelled differently, as by the tests.
 CFLAGS   += -MMD -MP -MT '$$(BUILD)$(patsubst $(abspath $(BUILD))%,%,$(abspath $@))'
 CFLAGS   += -isystem /usr/include/libxml2
@@ -95,7 +104,7 @@ $(foreach program,$(PROGRAMS) $(TEST_PROGRAMS),$(eval $(call program_rule,$(prog
 
 $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)
-	@echo "  CC      $<"
+	@$(check_compiler)echo "  CC      $<"
 	@$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 
 .PHONY: all tests unit-programs test-helpers clean format

@@ -32,7 +32,7 @@ lunfsd_LIBRARIES := fs dlm vhd journal base
 
 PROGRAMS += lunfs
 lunfs_SOURCES   := fs/tool/tool.c
-lunfs_LIBRARIES := fs dlm vhd journal base
+lunfs_LIBRARIES := fs hypervisor/store hypervisor/errors dlm vhd journal base
 lunfs_LDLIBS    := -lncursesw -ltinfo -levent_extra
 
 PROGRAMS += mount.lunfs

@@ -11,13 +11,13 @@ PURE += $(wildcard hypervisor/engine/native/devices/display/*.c hypervisor/engin
 PURE += hypervisor/link/screen/screen_render.c hypervisor/link/screen/screen_frame.c
 PURE += hypervisor/engine/native/devices/nvram/tpm_crb.c hypervisor/vm/nvram/variable_store.c
 PURE += hypervisor/manage/memory/shares.c $(wildcard hypervisor/manage/placement/*.c)
-PURE += hypervisor/manage/backup/retention.c
 PURE += hypervisor/engine/native/machine/epoch_pace.c hypervisor/engine/native/machine/hot_pages.c
 PURE += hypervisor/link/moving/convergence.c hypervisor/link/moving/hand_over_rule.c
+PURE += $(wildcard hypervisor/keeper/core/*.c)
 
 # lunvm emulates a PC, and uses the x86 interface of KVM.
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)
-lunvm_SOURCES   := hypervisor/tool/lunvm.c
+lunvm_SOURCES   := hypervisor/tool/program/lunvm.c
 lunvm_LIBRARIES := hypervisor fs/protocol vhd base
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-plan)
@@ -28,11 +28,10 @@ PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-monitor)
 lunvm-monitor_SOURCES   := hypervisor/tool/monitor/lunvm_monitor.c
 lunvm-monitor_LIBRARIES := hypervisor fs/protocol vhd base
 lunvm-monitor_LDLIBS    := -lrrd -lcurl
-$(BUILD)/hypervisor/manage/alerts/apprise.o: hypervisor/manage/alerts/apprise_bridge.py
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-backup)
 lunvm-backup_SOURCES   := hypervisor/tool/backup/lunvm_backup.c
-lunvm-backup_LIBRARIES := hypervisor fs/protocol vhd base
+lunvm-backup_LIBRARIES := hypervisor fs/probe fs/protocol vhd base
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-vnc)
 lunvm-vnc_SOURCES   := hypervisor/link/vnc/lunvm_vnc.c

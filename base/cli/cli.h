@@ -85,6 +85,7 @@ struct cli_command {
     int (*run)(const struct cli_call *call); // returns the exit code
     int id;                                  // for the caller, if commands share `run`
     bool is_hidden;
+    bool needs_own_program; // a fork of it lives on, so no other program may call it (request.h)
     // Not NULL: this entry only gives that command a `name` here, which is hidden. See CLI_FORMER.
     const struct cli_command *same_as;
     // For a command that was released with operands and got subcommands later; else NULL. Whether

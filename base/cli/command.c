@@ -128,7 +128,7 @@ bool cli_command_has_listed_options(const struct cli_command *command)
     return false;
 }
 
-static bool is_option_named(const struct cli_option *option, const char *name)
+bool cli_option_is_named(const struct cli_option *option, const char *name)
 {
     return is_equal(option->name != NULL ? option->name : option->letters, name) ||
            is_equal(option->alias, name);
@@ -145,7 +145,7 @@ static void search_option(const struct cli_path *path, void *context)
     struct cli_option_list list;
     cli_option_list_init(&list, cli_path_command(path));
     for (unsigned i = 0; i < list.count; i++)
-        search->is_found |= is_option_named(list.at[i], search->name);
+        search->is_found |= cli_option_is_named(list.at[i], search->name);
 }
 
 bool cli_program_has_option(const struct cli_program *program, const char *name)
@@ -158,7 +158,7 @@ bool cli_program_has_option(const struct cli_program *program, const char *name)
 static const struct cli_given *last_use(const struct cli_call *call, const char *name)
 {
     for (int i = call->given_count - 1; i >= 0; i--) {
-        if (is_option_named(call->given[i].option, name))
+        if (cli_option_is_named(call->given[i].option, name))
             return &call->given[i];
     }
     CHECK(cli_program_has_option(call->program, name));

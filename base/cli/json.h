@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The output of --json. It is valid UTF-8 and harmless to a terminal, as escape.h describes.
-// Its users link -ljson-c.
+// It also goes into the report, if there is one (report.h). Its users link -ljson-c.
 #pragma once
 
 struct json_object;

@@ -193,6 +193,7 @@ bool cli_update_manual(const struct cli_program *program, FILE *in, FILE *out)
     size_t capacity = 0;
     struct page page = {.program = program, .out = out};
     if (getdelim(&text, &capacity, '\0', in) <= 0) {
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see CLEANUP_FREE
         fail(&page, "is empty", "pass it on standard input");
         return false;
     }

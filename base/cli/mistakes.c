@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Usage errors: what was wrong, the nearest valid word, and where the help is.
 #include <ctype.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <string.h>
 #include <strings.h>
@@ -141,23 +142,30 @@ int cli_refuse_token(const struct cli_call *call, const struct cli_token *token)
 
 // --- operands --------------------------------------------------------------------------------
 
-static int add_usage(const struct cli_call *call, int exit_code)
-{
-    cli_print_usage(stderr, call->command, call->name);
-    return exit_code;
-}
-
-int cli_verify_operand_count(const struct cli_call *call)
+bool cli_operand_count_fits(const struct cli_call *call, struct text *why)
 {
     struct cli_operand operand;
     int required = 0, allowed = 0;
     bool repeats = false;
     for (; cli_operand_get(call->command, allowed, &operand); allowed++) {
         repeats |= operand.repeats;
-        if (!operand.is_optional && ++required > call->operand_count)
-            return add_usage(call, cli_refuse(call, "missing operand %s", operand.placeholder));
+        if (!operand.is_optional && ++required > call->operand_count) {
+            text_add(why, "missing operand %s", operand.placeholder);
+            return false;
+        }
     }
-    if (!repeats && call->operand_count > allowed)
-        return add_usage(call, cli_refuse(call, "extra operand '%s'", call->operands[allowed]));
-    return CLI_CONTINUE;
+    if (repeats || call->operand_count <= allowed)
+        return true;
+    text_add(why, "extra operand '%s'", call->operands[allowed]);
+    return false;
+}
+
+int cli_verify_operand_count(const struct cli_call *call)
+{
+    TEXT(why, PATH_MAX);
+    if (cli_operand_count_fits(call, &why))
+        return CLI_CONTINUE;
+    int exit_code = cli_refuse(call, "%s", why.bytes);
+    cli_print_usage(stderr, call->command, call->name);
+    return exit_code;
 }

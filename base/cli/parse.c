@@ -56,7 +56,7 @@ static int generate(const struct cli_call *call, int argc, char **argv)
     return is_done && fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-static void begin_call(struct cli_call *call, const struct cli_path *path)
+void cli_call_begin(struct cli_call *call, const struct cli_path *path)
 {
     struct text name;
     call->command = cli_path_command(path);
@@ -145,7 +145,7 @@ int cli_parse(const struct cli_program *program, int argc, char **argv, struct c
         argc > 1 && cli_command_is_group(&program->root) && strcmp(argv[1], "help") == 0;
     *call = (struct cli_call){.program = program};
     if (argc > 1 && strncmp(argv[1], generate_prefix, strlen(generate_prefix)) == 0) {
-        begin_call(call, &(struct cli_path){.commands = {&program->root}});
+        cli_call_begin(call, &(struct cli_path){.commands = {&program->root}});
         return generate(call, argc - 1, argv + 1);
     }
     if (wants_help)
@@ -153,7 +153,7 @@ int cli_parse(const struct cli_program *program, int argc, char **argv, struct c
     struct cli_path path = cli_select(program, argc, argv);
     if (is_for_parent(program, &path, argc, argv))
         path.depth--;
-    begin_call(call, &path);
+    cli_call_begin(call, &path);
     call->operands = memory_new(((size_t)argc + 1) * sizeof(*call->operands));
     int status = take_arguments(call, path.depth, argc, argv);
     if (status == CLI_CONTINUE)

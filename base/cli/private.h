@@ -52,6 +52,7 @@ void cli_option_list_init(struct cli_option_list *list, const struct cli_command
 // Whether a subcommand's help and the man page show it: not hidden, --help or --version.
 bool cli_option_is_listed(const struct cli_option *option);
 bool cli_command_has_listed_options(const struct cli_command *command);
+bool cli_option_is_named(const struct cli_option *option, const char *name);
 // Whether any command has an option of that name, as cli_has() takes it, or of that alias.
 bool cli_program_has_option(const struct cli_program *program, const char *name);
 
@@ -62,6 +63,11 @@ struct cli_operand {
 
 // False if the command has no more than `index` placeholders.
 bool cli_operand_get(const struct cli_command *command, int index, struct cli_operand *operand);
+
+// --- parse.c ---------------------------------------------------------------------------------
+
+// Sets the command and the name.
+void cli_call_begin(struct cli_call *call, const struct cli_path *path);
 
 // --- scan.c: splitting the arguments ---------------------------------------------------------
 
@@ -106,6 +112,8 @@ int cli_refuse_token(const struct cli_call *call, const struct cli_token *token)
 int cli_refuse_subcommand(const struct cli_call *call, const char *word);
 // CLI_CONTINUE if the count is right.
 int cli_verify_operand_count(const struct cli_call *call);
+// The same, but it prints nothing, and is false with a sentence.
+bool cli_operand_count_fits(const struct cli_call *call, struct text *why);
 
 // --- help.c, manual.c, completion.c ----------------------------------------------------------
 

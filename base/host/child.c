@@ -94,6 +94,11 @@ static void reset_signals(bool also_ignored)
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
+void child_reset_signals(void)
+{
+    reset_signals(true);
+}
+
 static bool follow_parent(int number, pid_t parent)
 {
     return number == 0 || (prctl(PR_SET_PDEATHSIG, number) == 0 && getppid() == parent);
@@ -173,7 +178,8 @@ static int begin(struct child *child, const struct child_options *options, int r
     int input = options->input_text != NULL ? new_memory_file(options->input_text) : 0;
     given[STDIN_FILENO] = input > 0 ? input : options->input;
     bool is_ready = input >= 0 && capture(&given[STDOUT_FILENO], &child->output) &&
-                    capture(&given[STDERR_FILENO], &child->errors);
+                    capture(&given[STDERR_FILENO], &child->errors) &&
+                    capture(&given[STREAMS], &child->report);
     pid_t pid = is_ready ? fork() : -1;
     if (pid == 0) {
         if (!follow_parent(options->death_signal, parent) ||
@@ -312,7 +318,7 @@ void child_detach(struct child *child)
 
 void child_release(struct child *child)
 {
-    const int files[] = {child->ended, child->output, child->errors};
+    const int files[] = {child->ended, child->output, child->errors, child->report};
     child_signal(child, SIGTERM);
     child_finish(child, TERMINATE_MS);
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {

@@ -29,8 +29,9 @@ enum { CHILD_FILES_MAX = 3, CHILD_NO_LIMIT = -1 };
 struct child_options {
     const char *program; // if it is not the first argument; found in PATH unless it has a slash
     int input, output, errors;
-    const char *input_text;         // if it is not NULL, instead of `input`
-    int files[CHILD_FILES_MAX];     // become its descriptors from 3 on; 0 ends the list
+    const char *input_text; // if it is not NULL, instead of `input`
+    // These become its descriptors from 3 on; 0 ends the list. The first may be CHILD_CAPTURED.
+    int files[CHILD_FILES_MAX];
     const char *const *environment; // instead of ours
     const char *variable;           // NAME=VALUE, which takes precedence
     const char *directory;
@@ -47,6 +48,7 @@ struct child {
     pid_t pid;          // 0 unless it may still run
     int ended;          // a pidfd, readable once it has ended
     int output, errors; // if they are captured
+    int report;         // the same for its descriptor 3
     int status;         // its exit status, or -1 without one
     int signal;         // that has ended it, or 0
     bool has_session;
@@ -59,6 +61,8 @@ int child_start(struct child *child, const char *const *arguments,
 // The same without a program: like fork(2) it returns in both processes, and `pid` is 0 in the
 // child. That keeps our environment and our signal handling.
 int child_fork(struct child *child, const struct child_options *options);
+// For that child, if it is to begin as a program does: no signal is blocked, caught or ignored.
+void child_reset_signals(void);
 
 // True once it has ended, or if it has never run.
 bool child_wait(struct child *child, int limit_ms);

@@ -22,7 +22,10 @@ int line_feed_start(struct line_feed *feed, const char *const *arguments,
     feed->descriptor = ends[0];
     own.input = CHILD_NOTHING;
     own.output = ends[1];
-    int result = child_start(&feed->child, arguments, &own);
+    int result = arguments != NULL ? child_start(&feed->child, arguments, &own)
+                                   : child_fork(&feed->child, &own);
+    if (result == 0 && feed->child.pid == 0)
+        return 0;
     close(ends[1]);
     if (result != 0)
         line_feed_stop(feed);

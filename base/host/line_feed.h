@@ -11,7 +11,8 @@ struct line_feed {
     size_t length;
 };
 
-// As child_start, but the standard input and output of `options` are not used.
+// As child_start, but the standard input and output of `options` are not used. Without
+// `arguments` it is as child_fork.
 int line_feed_start(struct line_feed *feed, const char *const *arguments,
                     const struct child_options *options);
 // Reads once, and passes each complete line on, without its newline. At the end of the output it

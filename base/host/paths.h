@@ -13,6 +13,12 @@ struct paths {
 // Keeps a copy.
 void paths_add(struct paths *paths, const char *path);
 bool paths_have(const struct paths *paths, const char *path);
+// Adds the names in the directory `path`, which is relative to `folder`, in alphabetical order and
+// without "." and "..". `folder` may be the -errno of a failed open. 0, or -errno, also in errno.
+int paths_add_entries(struct paths *names, int folder, const char *path);
+// By their bytes, whatever the locale.
+void paths_sort(struct paths *paths);
+void paths_remove(struct paths *paths, const char *path);
 void paths_deinit(struct paths *paths);
 
 #define CLEANUP_PATHS __attribute__((cleanup(paths_deinit)))

@@ -9,6 +9,13 @@
 
 #include "base/text.h"
 
+bool program_is_replaced(void)
+{
+    char self[PATH_MAX] = "";
+    return readlink("/proc/self/exe", self, sizeof(self) - 1) <= 0 ||
+           strstr(basename(self), " (deleted)") != NULL;
+}
+
 bool program_find(const char *name, struct text *path)
 {
     char self[PATH_MAX] = "";

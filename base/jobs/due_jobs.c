@@ -9,39 +9,32 @@
 #include "base/host/child.h"
 #include "base/host/clock.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 
-enum {
-    EARLY_S = 5, // else a timer that fires once an interval would miss every second turn
-    LIST_AGAIN_MS = 30000,
-};
+enum { LIST_AGAIN_MS = 30000 };
 
-// --- when a job is due ---------------------------------------------------------------------------
-
-bool job_is_due_after_interval(const struct job_times *times, uint64_t now)
+struct job_other_runs job_other_runs_decode(struct json_object *array)
 {
-    uint64_t wait_s =
-        times->has_failed ? MIN(times->interval_s, times->retry_s) : times->interval_s;
-    return times->attempt > now + times->retry_s || now + EARLY_S >= times->attempt + wait_s;
+    struct job_other_runs others = {.count = MIN(json_length(array), (size_t)JOB_OTHER_RUNS_MAX)};
+    for (size_t i = 0; i < others.count; i++)
+        others.each[i] = (struct job_run){json_number(json_at(array, i), "time"),
+                                          json_flag(json_at(array, i), "failed"),
+                                          json_flag(json_at(array, i), "stale")};
+    return others;
 }
 
-uint64_t job_next_period(const struct job_times *times)
+struct json_object *job_other_runs_encode(struct job_other_runs others)
 {
-    return times->success != 0 ? (times->success / times->interval_s + 1) * times->interval_s
-                               : times->added;
-}
-
-bool job_is_ahead(const struct job_times *times, uint64_t now)
-{
-    return job_next_period(times) > now + times->interval_s + times->retry_s;
-}
-
-bool job_is_due_in_period(const struct job_times *times, uint64_t now)
-{
-    bool has_just_failed = times->has_failed && now - times->attempt < times->retry_s &&
-                           now / times->interval_s == times->attempt / times->interval_s;
-    return (now >= job_next_period(times) || job_is_ahead(times, now)) && !has_just_failed;
+    struct json_object *array = others.count > 0 ? json_object_new_array() : NULL;
+    for (size_t i = 0; i < others.count; i++) {
+        struct json_object *run = json_append_object(array);
+        json_add_number(run, "time", others.each[i].time);
+        json_add_flag(run, "failed", others.each[i].has_failed);
+        json_add_flag(run, "stale", others.each[i].is_stale);
+    }
+    return array;
 }
 
 // --- running -------------------------------------------------------------------------------------

@@ -1,38 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 // Jobs that run at intervals, each time on one node. A timer starts the same command on all nodes.
-// It runs a job if the job's record on the volume says that it is due, if it gets the job's lock
-// without waiting, and if the record still says so under that lock. The record and the lock file
-// are the caller's.
+// It runs a job if the job's record on the volume says that it is due (job_policy.h), if it gets
+// the job's lock without waiting, and if the record still says so under that lock. The record and
+// the lock file are the caller's.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/jobs/job_policy.h"
+
+struct json_object;
 struct paths;
 struct text;
 
-// --- when a job is due ---------------------------------------------------------------------------
-
-// From a job's record. Times are seconds since 1970, by the clock of whichever node wrote them.
-struct job_times {
-    uint64_t interval_s;
-    uint64_t retry_s; // the wait after a failure; also how far the nodes' clocks may differ
-    uint64_t added, attempt, success; // 0: never
-    bool has_failed;                  // the last attempt
-};
-
-// A job that runs one interval after its last attempt, or at once if that is dated in the future.
-bool job_is_due_after_interval(const struct job_times *times, uint64_t now);
-
-// A job that succeeds once in each period of its interval, which is not 0, counted from 1970.
-// Nodes whose clocks differ a little agree on whether it has. It is also due while it is ahead.
-bool job_is_due_in_period(const struct job_times *times, uint64_t now);
-// The start of the period after its last success, or else when it was added.
-uint64_t job_next_period(const struct job_times *times);
-// A wrong clock has dated it so far ahead that it would be suspended without a sign.
-bool job_is_ahead(const struct job_times *times, uint64_t now);
-
-// --- running -------------------------------------------------------------------------------------
+// The member of a job's record that has them: [{"time", "failed", "stale"}], or null. Release 0.4.0
+// keeps it.
+#define JOB_OTHER_RUNS "other_runs"
+struct job_other_runs job_other_runs_decode(struct json_object *array);
+// The caller's; NULL if there are none.
+struct json_object *job_other_runs_encode(struct job_other_runs others);
 
 struct due_jobs {
     // Adds the names of those that may be due, the most urgent first. False: it has printed an

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 
@@ -103,8 +104,10 @@ bool ssh_call(const struct ssh_call *call, struct ssh_session *session, ssh_talk
 {
     CLEANUP_PATHS struct paths seen = {.count = 0};
     size_t first = find_first(call);
+    uint64_t end_s =
+        call->patience_s > 0 ? clock_now_s(CLOCK_MONOTONIC) + call->patience_s : UINT64_MAX;
     TEXT(reasons, WHY_BYTES);
-    for (size_t i = 0; i < call->host_count; i++) {
+    for (size_t i = 0; i < call->host_count && clock_now_s(CLOCK_MONOTONIC) <= end_s; i++) {
         const char *host = call->hosts[(first + i) % call->host_count];
         TEXT(reason, WHY_BYTES);
         if (begin(session, call, host, &reason) && talk(session, context, &reason))

@@ -15,6 +15,7 @@ struct ssh_call {
     const char *command;
     const char *input_text; // NULL: the caller writes to a pipe
     unsigned limit_s;       // for each host; 0: none
+    unsigned patience_s;    // after which no further host is tried; 0: none
 };
 
 struct ssh_session {

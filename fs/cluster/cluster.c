@@ -299,7 +299,8 @@ static void make_membership(struct cluster *cluster)
         .two_node_grace_ns = cluster->config.two_node_grace_ns,
         .is_two_node = cluster->corosync_config->is_two_node,
         .version_min = CLUSTER_PROTOCOL_VERSION,
-        .version_max = CLUSTER_PROTOCOL_VERSION_STALLS,
+        .version_max = CLUSTER_PROTOCOL_VERSION_OFFERED,
+        .version_ceiling = CLUSTER_PROTOCOL_VERSION_STALLS,
         .features = cluster->reservation_key != 0 ? CLUSTER_FEATURE_RESERVATIONS : 0,
     };
     memcpy(config.volume_id, cluster->config.volume->geometry.uuid, 16);

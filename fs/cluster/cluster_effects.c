@@ -43,6 +43,16 @@ static void log_view(struct cluster *cluster, const struct membership_view *view
                text.bytes);
 }
 
+static void name_older_member(struct cluster *cluster, const struct membership_view *view)
+{
+    char *name = cluster->config.volume->older_member;
+    *name = '\0';
+    for (uint32_t i = 0; i < view->member_count && *name == '\0'; i++) {
+        if (view->members[i].version_max < CLUSTER_PROTOCOL_VERSION_OFFERED)
+            text_copy(name, NODE_NAME_BYTES, cluster_node_name(cluster, view->members[i].node_id));
+    }
+}
+
 static void install_view(struct cluster *cluster, const struct membership_effect *effect)
 {
     const struct membership_view *view = effect->view;
@@ -50,6 +60,7 @@ static void install_view(struct cluster *cluster, const struct membership_effect
     for (uint32_t i = 0; i < view->member_count; i++)
         slots |= UINT64_C(1) << view->members[i].slot;
     cluster->config.volume->member_slots = slots;
+    name_older_member(cluster, view);
     log_view(cluster, view);
     cluster_peers_set_view(cluster, view);
     add_links(cluster, view);

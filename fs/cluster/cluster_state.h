@@ -21,6 +21,9 @@ enum {
     // release 0.4.0 begins at version 1, and would refuse a joiner that does not offer it.
     CLUSTER_PROTOCOL_VERSION = 1,
     CLUSTER_PROTOCOL_VERSION_STALLS = 2,
+    // The same protocol. Offering it tells a node from one of release 0.4.0. No view is raised to
+    // it, so such a node can still join.
+    CLUSTER_PROTOCOL_VERSION_OFFERED = 3,
     CLUSTER_TICK_NS = 250 * 1000 * 1000,
     CLUSTER_EVENTS_MAX = 256,
     // A dead incarnation stays until a view comes without it. The node's next one may be a joiner

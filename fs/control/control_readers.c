@@ -59,6 +59,7 @@ static bool find_group(gid_t *group)
         return false;
     while (!is_found && getline(&line, &capacity, file) > 0)
         is_found = parse_group_line(line, group);
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see CLEANUP_FREE
     fclose(file);
     return is_found;
 }

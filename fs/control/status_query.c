@@ -2,10 +2,12 @@
 #include "fs/control/status_query.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/jobs/job_policy.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
@@ -33,6 +35,9 @@ struct status_queries {
     struct stats_history history;
     unsigned witness_count; // calls of ask_owner that wait for answers
     struct wait_queue witness_ended;
+    int64_t boot_date_s; // by the time of day, so it changes when that is set
+    uint64_t steady_since_ns;
+    bool has_time_jumped;
 };
 
 // Passes the text through as it is: parsing megabytes would hold up the metadata thread.
@@ -47,6 +52,20 @@ static struct json_object *verbatim(const char *text)
 }
 
 // --- the last hour -------------------------------------------------------------------------------
+
+// Rule 125: only a process that stays can tell a clock that was set from time that has passed.
+static void watch_time(struct status_queries *queries)
+{
+    struct environment *environment = queries->source->volume->environment;
+    uint64_t now_ns = environment_boot_ns(environment);
+    int64_t boot_date_s = (environment_wall_ns(environment) - (int64_t)now_ns) / 1000000000;
+    bool is_first = queries->steady_since_ns == 0;
+    if (is_first || llabs(boot_date_s - queries->boot_date_s) > JOB_CLOCK_TOLERANCE_S) {
+        queries->steady_since_ns = now_ns;
+        queries->has_time_jumped = !is_first;
+    }
+    queries->boot_date_s = boot_date_s;
+}
 
 static void take_sample(struct environment_timer *timer)
 {
@@ -67,6 +86,7 @@ static void take_sample(struct environment_timer *timer)
         lun_meters_sum(map->meters, number, &now.luns[number]);
     }
     stats_history_add(&queries->history, &now);
+    watch_time(queries);
     // At multiples of the step on the wall clock, so that the samples of all nodes line up.
     uint64_t wait_ms = HISTORY_STEP_MS - time_ms % HISTORY_STEP_MS;
     wait_ms += wait_ms < HISTORY_STEP_MS / 10 ? HISTORY_STEP_MS : 0;
@@ -111,8 +131,12 @@ static char *to_text(struct status_source *source, struct json_object *answer)
 
 static char *answer_stats(struct status_source *source, struct status_queries *queries)
 {
-    (void)queries;
-    return to_text(source, result_of(source, "stats"));
+    struct json_object *answer = result_of(source, "stats");
+    watch_time(queries);
+    uint64_t now_ns = environment_boot_ns(source->volume->environment);
+    json_add_number(answer, "time_steady_ms", (now_ns - queries->steady_since_ns) / 1000000);
+    json_add_flag(answer, "time_has_jumped", queries->has_time_jumped);
+    return to_text(source, answer);
 }
 
 static char *answer_history(struct status_source *source, struct status_queries *queries)

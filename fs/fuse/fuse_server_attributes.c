@@ -158,6 +158,11 @@ ssize_t fuse_request_get_xattr(struct volume *volume, uint64_t inode, const char
 {
     struct attributes found;
     TEXT(text, PERSISTENT_ID_VALUE_BYTES);
+    if (strcmp(name, OLDER_MEMBER_NAME) == 0) {
+        TEXT(member, NODE_NAME_BYTES);
+        text_add(&member, "%s", volume->older_member);
+        return give_text(&member, value, size);
+    }
     bool is_birth = strcmp(name, FILE_IDENTITY_BIRTH_NAME) == 0;
     if (!is_birth && strcmp(name, PERSISTENT_ID_NAME) != 0)
         return operation_get_xattr(volume, inode, name, value, size);

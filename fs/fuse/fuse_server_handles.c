@@ -355,6 +355,7 @@ static void free_record(struct fuse_server *server, struct fuse_file_record *rec
 
 int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle)
 {
+    fuse_server_note_releasing(server, handle);
     unlist(server, handle);
     if (handle->has_receipts)
         operation_detach_receipts(server->volume, handle->file);

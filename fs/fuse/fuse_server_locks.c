@@ -17,6 +17,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -29,6 +30,9 @@ static const uint64_t cancel_patience_ns = 1000000000;
 // did, may ask for a lock before we have dropped what went with it. A refusal is worth that much
 // time to be sure.
 static const uint64_t release_patience_ns = 2000000;
+// On this node the FLUSH of a close(2) announces the RELEASE, so an answer can wait for it. The
+// FLUSH of a duplicate looks the same, and no RELEASE follows it.
+static const uint64_t flushed_patience_ns = 100000000, releasing_patience_ns = 1000000000;
 
 // A lock request in the hands of the range locks. It outlives the FUSE request if that was
 // interrupted and the answer is late.
@@ -56,7 +60,7 @@ struct lock_waiters {
 
 static _Atomic uint32_t *filter_of(struct fuse_server *server, uint64_t inode)
 {
-    return &server->lock_filter[inode % (sizeof(server->lock_filter) / sizeof(uint32_t))];
+    return &server->lock_filter[inode % LOCK_FILTER_SLOTS];
 }
 
 bool fuse_server_may_hold_locks(struct fuse_server *server, uint64_t inode)
@@ -64,11 +68,51 @@ bool fuse_server_may_hold_locks(struct fuse_server *server, uint64_t inode)
     return atomic_load_explicit(filter_of(server, inode), memory_order_acquire) != 0;
 }
 
+static struct closing_handle *closing_of(struct fuse_server *server, uint64_t inode)
+{
+    return &server->closing[inode % LOCK_FILTER_SLOTS];
+}
+
+static void note_closing(struct fuse_server *server, const struct fuse_handle *handle,
+                         uint64_t patience_ns)
+{
+    if (handle->took_locks)
+        *closing_of(server, handle->inode) =
+            (struct closing_handle){handle->id, handle->inode,
+                                    environment_boot_ns(server->volume->environment) + patience_ns};
+}
+
+void fuse_server_note_releasing(struct fuse_server *server, const struct fuse_handle *handle)
+{
+    note_closing(server, handle, releasing_patience_ns);
+}
+
+// Until when a conflict may be that of a file that has been closed. A request takes this once, so
+// that a holder that keeps closing duplicates cannot hold it up.
+static uint64_t doubt_until(struct fuse_request *request)
+{
+    uint64_t inode = request->in.lock.lock.inode;
+    const struct closing_handle *closing = closing_of(request->server, inode);
+    return closing->inode == inode && closing->id != request->in.lock.lock.handle
+               ? closing->until_ns
+               : 0;
+}
+
+static void await_release(struct fuse_request *request, uint64_t until_ns)
+{
+    struct environment *environment = request->server->volume->environment;
+    do
+        environment_sleep(environment, release_patience_ns);
+    while (environment_boot_ns(environment) < MIN(until_ns, doubt_until(request)));
+}
+
 void fuse_server_note_locks(struct fuse_server *server, struct fuse_handle *handle, bool holds)
 {
     if (handle->took_locks == holds)
         return;
     handle->took_locks = holds;
+    if (!holds && closing_of(server, handle->inode)->id == handle->id)
+        closing_of(server, handle->inode)->until_ns = 0;
     atomic_fetch_add_explicit(filter_of(server, handle->inode), holds ? 1u : (uint32_t)-1,
                               memory_order_acq_rel);
 }
@@ -273,9 +317,10 @@ static int run_set_lock(struct fuse_request *request)
     }
     // Before the lock is asked for: a handle that may hold one must be known to FLUSH.
     fuse_server_note_locks(request->server, request->handle, true);
+    uint64_t until_ns = doubt_until(request);
     int result = ask_for_lock(request);
     if (result == -EAGAIN) {
-        environment_sleep(request->server->volume->environment, release_patience_ns);
+        await_release(request, until_ns);
         result = ask_for_lock(request);
     }
     if (result != 0)
@@ -287,7 +332,7 @@ static int run_set_lock(struct fuse_request *request)
     return fuse_handle_note_lock(request->server, request->handle, &request->in.lock.lock);
 }
 
-int fuse_request_test_lock(struct fuse_request *request)
+static int test_lock(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
     struct lock_waiter *waiter = waiter_new(request);
@@ -297,6 +342,18 @@ int fuse_request_test_lock(struct fuse_request *request)
     request->out.conflict = waiter->request.conflict;
     request->in.lock.unlocks = result == 0; // F_GETLK says F_UNLCK for "free"
     waiter_forget(waiter);
+    return result;
+}
+
+int fuse_request_test_lock(struct fuse_request *request)
+{
+    uint64_t until_ns = doubt_until(request);
+    bool is_doubtful = environment_boot_ns(request->server->volume->environment) < until_ns;
+    int result = test_lock(request);
+    if (result == -EAGAIN && is_doubtful) {
+        await_release(request, until_ns);
+        result = test_lock(request);
+    }
     return result == -EAGAIN ? 0 : result;
 }
 
@@ -325,6 +382,7 @@ static int run_flush(struct fuse_request *request)
     locks->operations->release_owner(locks, request->in.lock.lock.inode,
                                      request->in.lock.lock.owner, RANGE_LOCK_POSIX);
     wait_until_dropped(request);
+    note_closing(request->server, request->handle, flushed_patience_ns);
     return is_lost ? -ERROR_DESCRIPTOR_LOST : 0;
 }
 

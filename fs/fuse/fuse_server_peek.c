@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "fs/fuse/fuse_caller.h"
+#include "fs/operations/resume.h"
 #include "fs/protocol/peek_request.h"
 
 struct question {
@@ -53,11 +54,28 @@ static ssize_t find_owner(struct volume *volume, uint64_t inode, void *bytes, si
     return sizeof(claim.node_id);
 }
 
+// The clocks of two hosts differ, so a write need not move the ctime.
+static ssize_t find_stamp(struct volume *volume, const struct attributes *file, void *bytes,
+                          size_t room)
+{
+    struct disk_claim claim = {.node_id = 0};
+    uint64_t stamp = resume_time_ns(file->stat.st_ctim) * 3 + resume_time_ns(file->stat.st_mtim) +
+                     (uint64_t)file->stat.st_size;
+    int result = S_ISREG(file->stat.st_mode) ? operation_get_claim(volume, file->inode, &claim) : 0;
+    if (result != 0 || room < sizeof(stamp))
+        return result != 0 ? result : -EFBIG;
+    if (claim.node_id != 0 && !disk_claim_is_offer(&claim))
+        memcpy(&stamp, claim.export_id, sizeof(stamp));
+    memcpy(bytes, &stamp, sizeof(stamp));
+    return sizeof(stamp);
+}
+
 // The count of bytes in the answer, or an error.
 static ssize_t look_into(struct fuse_request *request, const struct question *question,
-                         uint64_t inode, struct peek_answer *answer, size_t room)
+                         const struct attributes *file, struct peek_answer *answer, size_t room)
 {
     struct volume *volume = request->server->volume;
+    uint64_t inode = file->inode;
     switch (question->kind) {
     case PEEK_CONTENT:
         return operation_read_whole(volume, inode, answer->bytes, room);
@@ -69,6 +87,8 @@ static ssize_t look_into(struct fuse_request *request, const struct question *qu
         return test_lock(request, inode, answer);
     case PEEK_OWNER:
         return find_owner(volume, inode, answer->bytes, room);
+    case PEEK_STAMP:
+        return find_stamp(volume, file, answer->bytes, room);
     default:
         return 0;
     }
@@ -93,7 +113,7 @@ static int answer_for_file(struct fuse_request *request, const struct question *
                                    .link_count = (uint32_t)file->stat.st_nlink};
     if (question->kind < PEEK_CONTENT)
         return 0;
-    ssize_t count = look_into(request, question, file->inode, answer, room);
+    ssize_t count = look_into(request, question, file, answer, room);
     if (check_same(request->server->volume, file) != 0)
         return -ESTALE;
     answer->length = count > 0 ? (uint32_t)count : 0;

@@ -47,6 +47,8 @@ static inline uint32_t fuse_handle_bucket(uint64_t inode)
 
 // An open file of the mount. Made and freed on the core, used by lanes in between: the kernel sends
 // a handle's RELEASE after all its other requests were answered.
+enum { LOCK_FILTER_SLOTS = 256 };
+
 struct fuse_handle {
     LIST_ENTRY(fuse_handle) link;
     LIST_ENTRY(fuse_handle) bucket_link;
@@ -304,7 +306,11 @@ struct fuse_server {
 
     // How many open files of inodes with this hash took a lock: while none did, a lane answers
     // FLUSH.
-    _Atomic uint32_t lock_filter[256];
+    _Atomic uint32_t lock_filter[LOCK_FILTER_SLOTS];
+    // Core: by the same hash, the handle with locks whose RELEASE may be on its way.
+    struct closing_handle {
+        uint64_t id, inode, until_ns;
+    } closing[LOCK_FILTER_SLOTS];
 
     _Atomic uint64_t core_reads, core_writes, core_requests, core_wakeups;
     _Atomic uint64_t alive_count, at_gate_count, handle_count;
@@ -487,6 +493,8 @@ int fuse_server_locks_init(struct fuse_server *server);
 void fuse_server_locks_deinit(struct fuse_server *server);
 // Whether an open file of this inode may hold range locks. Any thread.
 bool fuse_server_may_hold_locks(struct fuse_server *server, uint64_t inode);
+// Its RELEASE has come, and may have to wait before it drops the locks.
+void fuse_server_note_releasing(struct fuse_server *server, const struct fuse_handle *handle);
 void fuse_server_note_locks(struct fuse_server *server, struct fuse_handle *handle, bool holds);
 
 // Core, in a coroutine that has not waited since the operation returned what is to be lent

@@ -194,14 +194,47 @@ bool lun_stack_is_guest_disk(const char *name)
     return is_guests;
 }
 
+static const char *const wwid_attributes[] = {"device/wwid", "wwid", "../device/wwid", "../wwid",
+                                              NULL};
+
+// A map may have several LUNs below it, in any order. The lowest WWID stands for them.
+static void find_lowest_wwid(const char *name, char lowest[VALUE_BYTES])
+{
+    char wwid[VALUE_BYTES], path[PATH_MAX];
+    for (const char *const *attribute = wwid_attributes; *attribute != NULL; attribute++) {
+        if (read_attribute(name, *attribute, wwid) && (*lowest == '\0' || strcmp(wwid, lowest) < 0))
+            text_copy(lowest, VALUE_BYTES, wwid);
+    }
+    snprintf(path, sizeof(path), "/sys/class/block/%s/slaves", name);
+    DIR *slaves = opendir(path);
+    for (const struct dirent *entry; slaves != NULL && (entry = readdir(slaves)) != NULL;) {
+        if (entry->d_name[0] != '.')
+            find_lowest_wwid(entry->d_name, lowest);
+    }
+    if (slaves != NULL)
+        closedir(slaves);
+}
+
+void lun_stack_identify(const char *path, struct text *identity)
+{
+    char name[LUN_NAME_BYTES], value[VALUE_BYTES] = "";
+    struct stat status;
+    bool is_device = lun_stack_name(lun_stack_number(path), name);
+    if (is_device && !read_attribute(name, "loop/backing_file", value)) {
+        find_lowest_wwid(name, value);
+        text_add(identity, "%s", value);
+    } else if (stat(is_device ? value : path, &status) == 0 && S_ISREG(status.st_mode)) {
+        text_add(identity, "inode %llu", (unsigned long long)status.st_ino);
+    }
+}
+
 bool lun_stack_is_same_lun(const char *name, const char *other)
 {
-    static const char *const attributes[] = {"device/wwid", "wwid", "../device/wwid", "../wwid",
-                                             "loop/backing_file"};
     char one[VALUE_BYTES], two[VALUE_BYTES];
-    for (size_t i = 0; i < sizeof(attributes) / sizeof(attributes[0]); i++) {
-        if (read_attribute(name, attributes[i], one) && read_attribute(other, attributes[i], two))
+    for (const char *const *attribute = wwid_attributes; *attribute != NULL; attribute++) {
+        if (read_attribute(name, *attribute, one) && read_attribute(other, *attribute, two))
             return strcmp(one, two) == 0;
     }
-    return false;
+    return read_attribute(name, "loop/backing_file", one) &&
+           read_attribute(other, "loop/backing_file", two) && strcmp(one, two) == 0;
 }

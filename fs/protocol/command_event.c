@@ -114,6 +114,14 @@ static void add_object(struct text *sentence, const char *object, bool is_of_vm,
     }
 }
 
+// SCHEME://USER:PASSWORD@HOST, which a command refuses too late.
+static bool has_password(const char *value)
+{
+    const char *login = strstr(value, "://");
+    const char *password = login != NULL ? strchr(login + 1, ':') : NULL;
+    return password != NULL && strchr(password, '@') != NULL;
+}
+
 static void add_options(struct text *sentence, const struct cli_call *call)
 {
     static const char *const unimportant[] = {"json", "yes", "file", "if-revision", NULL};
@@ -126,7 +134,8 @@ static void add_options(struct text *sentence, const struct cli_call *call)
             continue;
         text_add(sentence, "%s --%s", separator, name);
         if (value != NULL)
-            text_add(sentence, " %s", is_word_of(name, secret) ? "(hidden)" : value);
+            text_add(sentence, " %s",
+                     is_word_of(name, secret) || has_password(value) ? "(hidden)" : value);
         separator = "";
     }
 }
@@ -247,10 +256,12 @@ void command_event_begin(const struct command_event_row *table, const struct cli
         setenv(COMMAND_EVENT_NESTED_VARIABLE, command->is_due ? RECORDED : "1", 1);
 }
 
-bool command_event_is_change(void)
+const char *command_event_kind(void)
 {
     const struct command *command = this_command();
-    return command->call != NULL && command_event_is_due(command->row, command->call);
+    return command->call != NULL && command_event_is_due(command->row, command->call)
+               ? command->row->kind
+               : NULL;
 }
 
 // NULL if the command is not about one. The result points into `directory`.

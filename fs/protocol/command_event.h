@@ -68,8 +68,8 @@ void command_event_note_vm(const char *directory);
 void command_event_note_socket(const char *control_socket);
 void command_event_note_host(const char *host); // that did the work, if it is not this one
 
-// Whether the running subcommand changes something, by its row.
-bool command_event_is_change(void);
+// The kind of the running subcommand's event; NULL if it changes nothing, by its row.
+const char *command_event_kind(void);
 // That of the command's event, if it fails now for this cause.
 enum event_level command_event_failure_level(enum command_cause cause);
 

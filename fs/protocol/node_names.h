@@ -25,3 +25,8 @@ void node_names_set(struct node_names *names, uint32_t node_id, const char *name
 // Appends `message` to `text`, with the name after each "node N" that has one. Text that already
 // continues with a parenthesis, or that is part of a longer word or path, is copied unchanged.
 void node_names_annotate(const struct node_names *names, const char *message, struct text *text);
+
+// An extended attribute that the daemon answers for every file, and to every user: the name of a
+// member of the volume that runs release 0.4.0, or an empty value if there is none. A daemon of
+// that release does not have the attribute.
+#define OLDER_MEMBER_NAME "system.lunfs.older"

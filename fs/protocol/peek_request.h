@@ -24,6 +24,9 @@ enum peek_kind {
     PEEK_ATTRIBUTE, // an extended attribute
     PEEK_LOCK,      // whether the last possible byte has an fcntl lock, on any node
     PEEK_OWNER,     // the uint32_t ID of the node whose export owns the disk; else no bytes
+    // A uint64_t that changes when the file does, or the entries of a directory. While an export
+    // owns a disk it stays the same, whatever the guest writes. Release 0.4.0 refuses this kind.
+    PEEK_STAMP,
     PEEK_KINDS,
 };
 

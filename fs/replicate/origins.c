@@ -25,7 +25,7 @@ struct origin_extent {
 static bool read_extents(const struct origins *origins, int file, struct changes *changes)
 {
     struct replicated quiet = *origins->replicated;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a file without extents is sent whole
     quiet.why = &ignored;
     return contents_changes(&quiet, -1, file, changes);
 }
@@ -64,7 +64,7 @@ static bool add_entry(void *context, const struct tool_directory *parent, const 
     const struct walk *walk = context;
     CLEANUP_FREE char *bytes = memory_new(PATH_MAX);
     struct text path;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a file that is missed is no origin, so more is sent
     TOOL_DIRECTORY(directory);
     text_init(&path, bytes, PATH_MAX);
     text_add(&path, "%s%s%s", walk->prefix, name, type == DT_DIR ? "/" : "");
@@ -84,7 +84,7 @@ static int by_place(const void *one, const void *other)
 
 static void read_base(struct origins *origins)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a file that is missed is no origin, so more is sent
     origins->is_read = true;
     tool_tree_visit(origins->base, add_entry, &(struct walk){origins, ""}, &ignored);
     if (origins->count > 0)

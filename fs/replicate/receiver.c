@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -26,6 +25,7 @@
 #define TREE REPLICATED_TREE
 
 enum { CHECKPOINT_US = 2000000, FAMILY_BYTES_MAX = 64 };
+enum { STATES_MAX = 16000 }; // their names must fit into one answer
 // A promotion clones each entry, and the guest then writes.
 enum { RESERVE_BYTES = 4 << 20, RESERVE_BYTES_PER_ENTRY = 8 << 10 };
 
@@ -37,6 +37,7 @@ struct receiver {
     struct tree_receiver *tree; // while one arrives
     struct tree_position saved;
     uint64_t checkpoint_us;
+    struct host_clocks clocks;
 };
 
 // --- greeting ------------------------------------------------------------------------------------
@@ -190,6 +191,7 @@ static bool answer(struct receiver *receiver)
     struct json_object *message = json_object_new_object();
     json_object_object_add(message, "states", states);
     json_add_text(message, "role", replicated_role(target));
+    json_add_text(message, "id", target->id.text);
     json_add_flag(message, "takes_origins", true);
     roles_add_stray(target, message);
     json_add_flag(message, "has_seed", faccessat(target->snapshots.fd, seed, F_OK, 0) == 0);
@@ -269,7 +271,7 @@ static bool build(struct receiver *receiver, const struct tool_directory *stagin
         .wire = &receiver->wire, .is_confined = receiver->below != NULL, .resume = receiver->saved};
     struct wire_frame frame;
     struct text *why = target->why;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // `why` has the first failure
     receiver->tree = &tree;
     receiver->checkpoint_us = clock_now_us(CLOCK_MONOTONIC);
     replicated_reserve(target, RESERVE_BYTES);
@@ -303,10 +305,25 @@ static bool publish(struct replicated *target, const struct tool_directory *stag
     return tool_tree_sync(&target->snapshots, target->why) && replicated_save(target);
 }
 
+// States that have reached their age may take the space that the new one needs. Younger ones never
+// yield to it (rule 126).
+static bool make_room(struct receiver *receiver, uint64_t keep, const char *base)
+{
+    struct replicated *target = receiver->target;
+    if (!states_prune(target, &receiver->clocks, keep, base))
+        return false;
+    CLEANUP_JSON struct json_object *states = states_list(target);
+    return states != NULL &&
+           (json_length(states) < STATES_MAX ||
+            replicated_refuse(target, "it has too many states that must be kept; lengthen the "
+                                      "interval, or see `lunfs replicate protect`"));
+}
+
 static bool receive_state(struct receiver *receiver, struct json_object *begin)
 {
     struct replicated *target = receiver->target;
     const char *state = json_text(begin, "state");
+    uint64_t keep = json_number(begin, "keep");
     struct state_name base_name;
     TOOL_DIRECTORY(base);
     TOOL_DIRECTORY(staging);
@@ -324,13 +341,13 @@ static bool receive_state(struct receiver *receiver, struct json_object *begin)
         text_copy(base_name.bytes, sizeof(base_name.bytes), has_seed ? seed : names_last(states));
     }
     json_add_number(target->record, "source_interval_seconds", json_number(begin, "interval"));
-    if ((base_name.bytes[0] != '\0' &&
+    if (!make_room(receiver, keep, base_name.bytes) ||
+        (base_name.bytes[0] != '\0' &&
          !tool_tree_enter(&target->snapshots, base_name.bytes, &base, target->why)) ||
         !open_staging(receiver, begin, &staging) || !build(receiver, &staging, &base) ||
         !publish(target, &staging, state))
         return false;
-    states_prune(target, state, MIN(json_number(begin, "keep"), REPLICATED_KEEP_MAX));
-    return answer(receiver);
+    return states_prune(target, &receiver->clocks, keep, state) && answer(receiver);
 }
 
 // --- the conversation ----------------------------------------------------------------------------

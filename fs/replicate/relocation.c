@@ -59,8 +59,11 @@ static bool pass_job(const struct replicated *old, struct replicated *new)
     static const char *const members[] = {"target",     "host", "ssh_config", "interval_seconds",
                                           "added_time", "keep", "bandwidth"};
     struct json_object *value;
+    if (json_object_object_get_ex(old->record, "min_age_seconds", &value) &&
+        !json_object_object_get_ex(new->record, "min_age_seconds", NULL))
+        json_object_object_add(new->record, "min_age_seconds", json_object_get(value));
     if (*json_text(new->record, "target") != '\0')
-        return true;
+        return replicated_save(new);
     for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
         if (json_object_object_get_ex(old->record, members[i], &value))
             json_object_object_add(new->record, members[i], json_object_get(value));

@@ -16,6 +16,8 @@
 enum {
     GREETING_S = REPLICATED_LOCK_WAIT_S + 60,
     SILENCE_S = 600, // for a change of role, or the commit of a state
+    BRIEF_S = 15,
+    BRIEF_HOST_S = 10, // for each of several
 };
 
 // A name must not look like an option of ssh.
@@ -81,6 +83,7 @@ struct greeting {
     struct remote *remote;
     const struct replicated *source;
     struct json_object *hello;
+    unsigned limit_s; // 0: the usual one
 };
 
 // A refusal is no reason to stop: that node may lack the mount.
@@ -95,7 +98,7 @@ static bool greet(struct ssh_session *session, void *context, struct text *why)
     fcntl(session->to, F_SETFL, O_NONBLOCK);
     wire_init(&remote->wire, session->from, session->to, why);
     remote->wire.bytes_per_s = json_number(greeting->source->record, "bandwidth");
-    remote->wire.silence_s = changes_role ? SILENCE_S : GREETING_S;
+    remote->wire.silence_s = greeting->limit_s ?: changes_role ? SILENCE_S : GREETING_S;
     if (!wire_send_json(&remote->wire, WIRE_HELLO, json_object_get(hello)) ||
         !remote_read_answer(remote) ||
         !wire_check_release(remote->answer, "takes_origins", "the target site", why)) {
@@ -119,14 +122,14 @@ static void fill_hello(struct json_object *hello, const struct replicated *sourc
     json_add_flag(hello, "takes_busy", true);
 }
 
-bool remote_open(struct remote *remote, const struct replicated *source, const char *request,
-                 struct json_object *hello)
+static bool open_any(struct remote *remote, const struct replicated *source, const char *request,
+                     struct json_object *hello, bool is_brief, struct text *why)
 {
     CLEANUP_JSON struct json_object *owned = hello;
     const struct remote_address *address = &remote->address;
     const char *hosts[REMOTE_HOSTS_MAX];
     remote->answer = NULL;
-    if (!remote_address_parse(json_text(source->record, "target"), &remote->address, source->why))
+    if (!remote_address_parse(json_text(source->record, "target"), &remote->address, why))
         return false;
     fill_hello(hello, source, request, address->directory);
     for (unsigned i = 0; i < address->host_count; i++)
@@ -138,9 +141,29 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
         .user = address->user,
         .config = json_text(source->record, "ssh_config"),
         .command = "lunfs replicate receive",
+        .patience_s = is_brief ? BRIEF_S : 0,
     };
-    struct greeting greeting = {remote, source, owned};
-    return ssh_call(&call, &remote->session, greet, &greeting, source->why);
+    struct greeting greeting = {remote, source, owned,
+                                !is_brief                 ? 0
+                                : address->host_count > 1 ? BRIEF_HOST_S
+                                                          : BRIEF_S};
+    return ssh_call(&call, &remote->session, greet, &greeting, why);
+}
+
+bool remote_open(struct remote *remote, const struct replicated *source, const char *request,
+                 struct json_object *hello)
+{
+    return open_any(remote, source, request, hello, false, source->why);
+}
+
+struct json_object *remote_ask_briefly(const struct replicated *source, struct text *why)
+{
+    struct remote remote;
+    if (!open_any(&remote, source, "status", json_object_new_object(), true, why))
+        return NULL;
+    struct json_object *answer = json_object_get(remote.answer);
+    remote_close(&remote, false);
+    return answer;
 }
 
 static int start_receiver(struct ssh_session *session)
@@ -170,7 +193,7 @@ bool remote_open_local(struct remote *remote, const struct replicated *source,
     }
     remote->answer = NULL;
     fill_hello(hello, source, "send", directory);
-    if (!greet(&remote->session, &(struct greeting){remote, source, hello}, source->why))
+    if (!greet(&remote->session, &(struct greeting){remote, source, hello, 0}, source->why))
         return false;
     remote->wire.bytes_per_s = 0;
     return true;

@@ -31,7 +31,9 @@ struct remote {
 // `hello`. False with the reasons in `source->why`; there is nothing to close then.
 bool remote_open(struct remote *remote, const struct replicated *source, const char *request,
                  struct json_object *hello);
-// The same with a receiver on this host, to send to `directory`.
+// The answer to "status", which is the caller's, or NULL within about 25 s.
+struct json_object *remote_ask_briefly(const struct replicated *source, struct text *why);
+// As remote_open, with a receiver on this host, to send to `directory`.
 bool remote_open_local(struct remote *remote, const struct replicated *source,
                        const char *directory);
 // Replaces `answer` with the next one.

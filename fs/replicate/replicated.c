@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -343,7 +344,7 @@ bool replicated_lock(struct replicated *replicated, unsigned timeout_s)
 {
     const struct tool_directory *control = &replicated->control;
     struct tool_locks locks = {0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the last attempt gives the cause
     if (!load(replicated, true))
         return false;
     replicated->lock = tool_lock_take(&locks, control, LOCK, &ignored);
@@ -424,6 +425,7 @@ void replicated_reserve(const struct replicated *replicated, uint64_t bytes)
 bool replicated_forget(struct replicated *replicated)
 {
     unlinkat(replicated->control.fd, RESERVE, 0);
+    fremovexattr(replicated->control.fd, REPLICATED_CONTACT);
     return (unlinkat(replicated->control.fd, RECORD, 0) == 0 ||
             tool_tree_fail(replicated->why, &replicated->control, RECORD, "cannot remove it")) &&
            tool_tree_sync(&replicated->control, replicated->why);
@@ -461,6 +463,15 @@ void replicated_set(struct replicated *replicated, const char *name, const char 
         json_object_object_del(replicated->record, name);
 }
 
+struct replicated_contact replicated_contact(const struct tool_directory *control)
+{
+    struct replicated_contact contact = {""};
+    if (fgetxattr(control->fd, REPLICATED_CONTACT, contact.bytes, sizeof(contact.bytes) - 1) < 0 &&
+        errno != ENODATA)
+        return (struct replicated_contact){"unreadable"};
+    return contact;
+}
+
 struct listing {
     struct json_object *list;
     struct replicated_home home;
@@ -486,6 +497,7 @@ static bool list_one(void *context, const struct tool_directory *records, const 
     text_add(&path, "%s%s", records->parent->name, json_text(record, "path"));
     json_add_text(record, "directory", path.bytes);
     json_add_text(record, "key", name);
+    json_add_text(record, "contact", replicated_contact(&control).bytes);
     json_object_array_add(listing->list, json_object_get(record));
     return true;
 }

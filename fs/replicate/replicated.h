@@ -27,6 +27,8 @@
 #define REPLICATED_INCOMING ".incoming"
 #define REPLICATED_TREE     "tree" // in it
 
+#define REPLICATED_CONTACT "trusted.lunfs.contact" // of a record's folder; see authority.h
+
 #define ROLE_NONE      "none"
 #define ROLE_PRIMARY   "primary"
 #define ROLE_REPLICA   "replica"
@@ -34,6 +36,7 @@
 #define ROLE_DEMOTING  "demoting"
 #define ROLE_COPY      "copy" // only shown: the record came with a copy of its volume (rule 79)
 
+enum { REPLICATED_INTERVAL_S_MIN = 60, REPLICATED_INTERVAL_S_MAX = 366 * 86400 };
 enum { REPLICATED_KEEP_MAX = 1000, REPLICATED_LOCK_WAIT_S = 30 };
 
 // What a record is tied to.
@@ -99,6 +102,12 @@ void replicated_set(struct replicated *replicated, const char *name, const char 
 bool replicated_refuse(const struct replicated *replicated, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-// The records of a volume as an array, each with its "directory" and "key". NULL if they cannot be
-// read.
+// Empty if it has none, and "unreadable" after an error.
+struct replicated_contact {
+    char bytes[64];
+};
+struct replicated_contact replicated_contact(const struct tool_directory *control);
+
+// The records of a volume as an array, each with its "directory", "key" and "contact". NULL if they
+// cannot be read.
 struct json_object *replicated_list(const char *mount, struct text *why);

@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/event_post.h"
+#include "fs/replicate/authority.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/states.h"
 #include "fs/trees/tool_attributes.h"
@@ -168,7 +169,7 @@ static bool is_replicated(void *why, const struct tool_directory *parent, const 
 bool roles_demote_unchanged(struct replicated *replicated, const char *state)
 {
     struct state_name name = state_name_unique("replaced");
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the files stay then, with a warning
     TOOL_DIRECTORY(aside);
     if (!set_aside(replicated, name.bytes, state, &aside))
         return false;
@@ -234,7 +235,7 @@ static bool restore(struct replicated *replicated, const char *state)
 
 void roles_add_stray(const struct replicated *replicated, struct json_object *object)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the promotion looks again, and fails then
     if (!replicated_is(replicated, ROLE_REPLICA) || replicated->directory.fd < 0)
         return;
     CLEANUP_JSON struct json_object *files = names_of(&replicated->directory, &ignored);
@@ -298,6 +299,7 @@ bool roles_promote(struct replicated *replicated, const char *state, bool is_for
     replicated_set(replicated, "role", ROLE_PRIMARY);
     if (!replicated_save(replicated))
         return false;
+    authority_confirm(replicated);
     post(replicated, "replicate.promote", "is now primary, with state", promoted);
     return true;
 }

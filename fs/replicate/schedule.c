@@ -9,13 +9,14 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/replicate/authority.h"
 #include "fs/replicate/follow.h"
 #include "fs/replicate/roles.h"
 #include "fs/replicate/sender.h"
 #include "fs/replicate/states.h"
 #include "fs/trees/tool_locate.h"
 
-enum { JOBS_AT_ONCE = 4, RETRY_S = 60, CACHE_INTERVAL_S = 10 };
+enum { JOBS_AT_ONCE = 4, CACHE_INTERVAL_S = 10 };
 
 struct json_object *schedule_describe(struct json_object *record)
 {
@@ -31,6 +32,10 @@ struct json_object *schedule_describe(struct json_object *record)
     if (strcmp(json_text(record, "role"), ROLE_REPLICA) == 0 &&
         json_number(record, "source_interval_seconds") != 0)
         json_add_number(status, "interval_seconds", json_number(record, "source_interval_seconds"));
+    if (strcmp(json_text(record, "role"), ROLE_REPLICA) == 0) {
+        json_add_number(status, "min_age_seconds", states_least_age(record));
+        json_add_text(status, "retention_hold", json_string(record, "retention_hold"));
+    }
     // A transfer cannot record this error, because it does not get as far as the record.
     if (strcmp(json_text(record, "role"), ROLE_PRIMARY) == 0 && replicated_is_astray(record))
         json_add_text(status, "error", "the directory is missing: it was renamed or deleted");
@@ -49,18 +54,14 @@ struct json_object *schedule_describe(struct json_object *record)
 static bool schedule_is_due(struct json_object *record)
 {
     const char *role = json_text(record, "role");
-    const struct job_times times = {
-        .interval_s = json_number(record, "interval_seconds"),
-        .retry_s = RETRY_S,
-        .attempt = json_number(record, "attempt_time"),
-        .has_failed = *json_text(record, "error") != '\0' || *json_text(record, "unsent") != '\0',
-    };
+    const struct job_times times = sender_times(record);
+    uint64_t now = (uint64_t)time(NULL);
     if (strcmp(role, ROLE_DEMOTING) == 0)
         return true;
     if (replicated_is_copied(record) || strcmp(role, ROLE_PRIMARY) != 0 ||
         json_text(record, "target")[0] == '\0')
         return false;
-    return job_is_due_after_interval(&times, (uint64_t)time(NULL));
+    return job_next_time(&times, now) <= now;
 }
 
 // --- volumes -------------------------------------------------------------------------------------
@@ -68,6 +69,8 @@ static bool schedule_is_due(struct json_object *record)
 static bool add_described(struct json_object *list, const char *mount, struct text *why)
 {
     CLEANUP_JSON struct json_object *records = replicated_list(mount, why);
+    char era[AUTHORITY_ERA_BYTES];
+    authority_find_era(mount, false, era);
     for (size_t i = 0; i < json_length(records); i++) {
         struct json_object *record = json_at(records, i);
         char path[PATH_MAX];
@@ -75,7 +78,10 @@ static bool add_described(struct json_object *list, const char *mount, struct te
         if (!replicated_is_copied(record) && replicated_is_astray(record) &&
             tool_locate_renamed(record, mount, json_text(record, "directory"), path))
             json_add_text(record, "directory", path);
-        json_object_array_add(list, schedule_describe(record));
+        struct json_object *status = schedule_describe(record);
+        if (authority_is_unconfirmed(record, era))
+            json_add_flag(status, "unconfirmed", true);
+        json_object_array_add(list, status);
     }
     return records != NULL;
 }
@@ -103,7 +109,7 @@ struct json_object *schedule_list(const char *mount, struct text *why)
 
 static struct json_object *produce(const void *mount)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the cache is not renewed then, and `list` gives the cause
     CLEANUP_JSON struct json_object *result = json_object_new_object();
     struct json_object *list = json_add_array(result, "directories");
     return add_described(list, mount, &ignored) ? json_object_get(result) : NULL;
@@ -129,13 +135,15 @@ static bool add_due(struct paths *jobs, const char *mount)
         tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
         return false;
     }
+    char era[AUTHORITY_ERA_BYTES];
+    authority_find_era(mount, json_length(records) > 0, era);
     volume_cache_renew(&replication_cache, mount, json_length(records) > 0);
     json_object_array_sort(records, compare_attempts);
     for (size_t i = 0; i < json_length(records); i++) {
         struct json_object *record = json_at(records, i);
         TEXT(job, PATH_MAX + 64);
         text_add(&job, "%s%s", json_text_or(record, "first", json_text(record, "key")), mount);
-        if (schedule_is_due(record))
+        if (schedule_is_due(record) || authority_is_unconfirmed(record, era))
             paths_add(jobs, job.bytes);
     }
     return true;
@@ -174,11 +182,23 @@ static bool find_directory(const char *job, char directory[PATH_MAX], struct tex
     return records != NULL;
 }
 
+// A job that is listed before its time has to learn whether the other site has been promoted.
+static bool send_or_ask(struct replicated *source)
+{
+    struct transfer transfer = {0};
+    char era[AUTHORITY_ERA_BYTES];
+    if (schedule_is_due(source->record))
+        return sender_run(source, &transfer);
+    authority_find_era(source->volume.name, false, era);
+    if (strcmp(replicated_contact(&source->control).bytes, era) != 0)
+        authority_ask(source);
+    return true;
+}
+
 // Another node may have the job, or may have just done it.
 static bool run_if_due(const char *job)
 {
     char directory[PATH_MAX] = "";
-    struct transfer transfer = {0};
     bool is_for_others = false;
     TEXT(why, TOOL_TREE_WHY_BYTES);
     REPLICATED(source, &why);
@@ -187,11 +207,11 @@ static bool run_if_due(const char *job)
         return true;
     bool is_done = is_found && replicated_open(&source, directory) &&
                    replicated_try_lock(&source, &is_for_others) && roles_recover(&source) &&
-                   (!schedule_is_due(source.record) || sender_run(&source, &transfer));
+                   send_or_ask(&source);
     if (!is_done && !is_for_others)
         tool_fail(TOOL_EXIT_FAILURE, "cannot replicate %s: %s", directory, why.bytes);
     return is_done || is_for_others;
 }
 
 const struct due_jobs replication_jobs = {
-    .list = list_due, .run = run_if_due, .at_once = JOBS_AT_ONCE, .again_s = RETRY_S};
+    .list = list_due, .run = run_if_due, .at_once = JOBS_AT_ONCE, .again_s = SENDER_RETRY_S};

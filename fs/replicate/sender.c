@@ -3,12 +3,14 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/event_post.h"
+#include "fs/replicate/authority.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/remote.h"
 #include "fs/replicate/roles.h"
@@ -150,13 +152,15 @@ static bool end(struct remote *remote, bool is_sent, struct transfer *transfer)
 
 static bool send_all(struct replicated *source, struct transfer *transfer)
 {
-    struct remote remote;
+    struct remote remote = {.answer = NULL};
     struct json_object *hello = json_object_new_object();
     json_add_flag(hello, "seed", transfer->seeds);
     json_add_flag(hello, "overwrite", transfer->overwrites);
     json_add_flag(hello, "ignore_vms", transfer->ignores_vms);
-    if (!remote_open(&remote, source, "send", hello))
+    if (!remote_open(&remote, source, "send", hello)) {
+        transfer->was_refused = remote.wire.has_heard_error;
         return false;
+    }
     replicated_set(source, "host", remote.session.host);
     const char *stray = transfer->precedes_handover ? json_text(remote.answer, "stray") : "";
     bool is_sent =
@@ -215,26 +219,48 @@ static bool check_job(const struct replicated *source)
                              replicated_role(source));
 }
 
+struct job_times sender_times(struct json_object *record)
+{
+    uint64_t attempt = json_number(record, "attempt_time");
+    bool has_failed = *json_text(record, "error") != '\0' || *json_text(record, "unsent") != '\0';
+    return (struct job_times){
+        .rhythm = {.interval_s = MAX(json_number(record, "interval_seconds"), 1)},
+        .drifts = true,
+        .retry_s = SENDER_RETRY_S,
+        .attempt = attempt,
+        .success = has_failed ? 0 : attempt,
+        .has_failed = has_failed,
+        .others = job_other_runs_decode(json_object_object_get(record, JOB_OTHER_RUNS)),
+    };
+}
+
 bool sender_run(struct replicated *source, struct transfer *transfer)
 {
     struct text *why = source->why;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // `why` has the transfer's failure
     if (!check_job(source))
         return false;
-    json_add_number(source->record, "attempt_time", (uint64_t)time(NULL));
+    const struct job_times times = sender_times(source->record);
+    uint64_t now = (uint64_t)time(NULL);
+    json_object_object_add(source->record, JOB_OTHER_RUNS,
+                           job_other_runs_encode(job_note_run(&times, now)));
+    json_add_number(source->record, "attempt_time", now);
     bool is_sent = send_all(source, transfer);
     post_change(source, is_sent);
     replicated_set(source, "error", is_sent ? NULL : why->bytes);
     if (!is_sent) {
+        if (transfer->was_refused)
+            authority_ask(source);
         source->why = &ignored;
         replicated_save(source);
         source->why = why;
         return false;
     }
+    authority_confirm(source);
     replicated_set(source, "forced", NULL);
     if (!replicated_save(source))
         return false;
-    states_prune(source, transfer->state.bytes, 0);
+    states_prune_sent(source, transfer->state.bytes);
     return true;
 }
 

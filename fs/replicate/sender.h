@@ -3,6 +3,7 @@
 // `source->why`. The first two note their outcome in the record.
 #pragma once
 
+#include "base/jobs/due_jobs.h"
 #include "fs/replicate/states.h"
 
 struct transfer {
@@ -11,7 +12,7 @@ struct transfer {
     // Results.
     struct state_name state, base;
     uint64_t read_bytes, sent_bytes;
-    bool has_resumed;
+    bool has_resumed, was_refused;
 };
 
 // Completes an interrupted transfer, if there is one, and then sends a new snapshot.
@@ -21,3 +22,8 @@ bool sender_hand_over(struct replicated *source, struct transfer *transfer);
 // Gives the directory `path` of this site the states that it lacks, as a replica of the same
 // family. A primary adds a new one, which is `transfer->state`.
 bool sender_copy(struct replicated *source, const char *path, struct transfer *transfer);
+
+enum { SENDER_RETRY_S = 60 };
+
+// Of the job in that record.
+struct job_times sender_times(struct json_object *record);

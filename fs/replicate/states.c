@@ -5,11 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/host/program_find.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/replicate/programs.h"
@@ -21,7 +23,7 @@
 #define PATTERN     PREFIX "########-########T######Z-********" // #: decimal; *: hexadecimal
 #define TIME_FORMAT "%Y%m%dT%H%M%SZ"
 
-enum { NUMBER_AT = sizeof(PREFIX) - 1, TIME_AT = NUMBER_AT + 9 };
+enum { NUMBER_AT = sizeof(PREFIX) - 1, TIME_AT = NUMBER_AT + 9, LEAST_AGE_S_DEFAULT = 86400 };
 
 bool state_name_is_valid(const char *name)
 {
@@ -151,18 +153,75 @@ bool states_run(const struct replicated *replicated, const char *action, const c
     return run_snapshot(action, replicated->path, name, replicated->why);
 }
 
-void states_prune(const struct replicated *replicated, const char *current, size_t keep)
+uint64_t states_least_age(struct json_object *record)
 {
+    return json_object_object_get(record, "min_age_seconds") != NULL
+               ? json_number(record, "min_age_seconds")
+               : LEAST_AGE_S_DEFAULT;
+}
+
+// A state is dated by the last change of its inode, which is its arrival by this site's clock. The
+// source chooses its name and its other times.
+static bool read_arrivals(const struct replicated *replicated, struct json_object *states,
+                          struct retention_backup *all, struct text *why)
+{
+    for (size_t i = 0; i < json_length(states); i++) {
+        struct stat status;
+        if (fstatat(replicated->snapshots.fd, names_at(states, i), &status, AT_SYMLINK_NOFOLLOW) !=
+            0)
+            return tool_tree_fail(why, &replicated->snapshots, names_at(states, i),
+                                  "cannot examine it");
+        all[i] = (struct retention_backup){.is_full = true, .time = (uint64_t)status.st_ctime};
+    }
+    return true;
+}
+
+// Returns why the states that have arrived here are held, or NULL.
+static const char *prune(const struct replicated *replicated, struct host_clocks *clocks,
+                         uint64_t keep, const char *spared, bool is_source)
+{
+    struct json_object *record = replicated->record;
+    const struct retention_policy policy = {
+        .last = keep + 1,
+        .rhythm = {.interval_s = MIN(MAX(json_number(record, "source_interval_seconds"),
+                                         REPLICATED_INTERVAL_S_MIN),
+                                     REPLICATED_INTERVAL_S_MAX)},
+        .least_age_s = states_least_age(record)};
+    const char *hold = NULL, *promoted = json_text(record, "promoted");
     TEXT(why, TOOL_TREE_WHY_BYTES);
     CLEANUP_JSON struct json_object *states = collect(&replicated->snapshots, add_state, &why);
-    size_t others = json_length(states) - (names_contain(states, current) ? 1 : 0);
-    for (size_t i = 0; others > keep && why.length == 0; i++) {
-        if (strcmp(names_at(states, i), current) != 0 &&
-            run_snapshot("delete", replicated->path, names_at(states, i), &why))
-            others--;
+    size_t count = json_length(states);
+    CLEANUP_FREE struct retention_backup *all = memory_new((count + 1) * sizeof(*all));
+    if (count > 1 && (!is_source || strcmp(names_at(states, 0), promoted) <= 0) &&
+        read_arrivals(replicated, states, all, &why)) {
+        const struct clock_facts *facts = host_clocks_read(clocks, replicated->path);
+        retention_apply(all, count, &policy, facts);
+        hold = retention_find_hold(all, count, &policy, facts);
+    }
+    for (size_t i = 0; i < count && why.length == 0; i++) {
+        const char *name = names_at(states, i);
+        bool is_own = is_source && strcmp(name, promoted) > 0;
+        if ((all[i].is_expired || is_own) && strcmp(name, spared) != 0)
+            run_snapshot("delete", replicated->path, name, &why);
     }
     if (why.length > 0)
         tool_fail(TOOL_EXIT_OK, "warning: cannot delete an old state: %s", why.bytes);
+    return hold;
+}
+
+bool states_prune(struct replicated *replica, struct host_clocks *clocks, uint64_t keep,
+                  const char *spared)
+{
+    const char *hold = prune(replica, clocks, MIN(keep, REPLICATED_KEEP_MAX), spared, false);
+    if (strcmp(hold != NULL ? hold : "", json_text(replica->record, "retention_hold")) == 0)
+        return true;
+    replicated_set(replica, "retention_hold", hold);
+    return replicated_save(replica);
+}
+
+void states_prune_sent(const struct replicated *source, const char *current)
+{
+    prune(source, &(struct host_clocks){.asked_ms = 0}, 0, current, true);
 }
 
 static bool protect_entry(void *why, const struct tool_directory *parent, const char *name,

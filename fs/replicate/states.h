@@ -6,6 +6,7 @@
 
 #include <time.h>
 
+#include "fs/protocol/promises/host_clocks.h"
 #include "fs/replicate/replicated.h"
 
 struct state_name {
@@ -31,8 +32,14 @@ bool names_contain(struct json_object *names, const char *name);
 struct json_object *states_list(const struct replicated *replicated);
 // Runs `lunfs snapshot ACTION DIRECTORY NAME`, which has its own locks and recovery.
 bool states_run(const struct replicated *replicated, const char *action, const char *name);
-// Deletes states other than `current`, oldest first, until `keep` of them are left. A failure is
-// only a warning: the next transfer tries again.
-void states_prune(const struct replicated *replicated, const char *current, size_t keep);
+// For how long a state that has arrived here stays after the next one (rule 126).
+uint64_t states_least_age(struct json_object *record);
+// Of a replica: deletes the states other than `spared` that neither the source's wish for `keep`
+// older ones nor the least age keeps. Here and below, a deletion that fails is only a warning: the
+// next transfer tries again. False if it cannot record a change of "retention_hold".
+bool states_prune(struct replicated *replica, struct host_clocks *clocks, uint64_t keep,
+                  const char *spared);
+// Of a source: deletes all but `current`. Those up to the promoted one still have their least age.
+void states_prune_sent(const struct replicated *source, const char *current);
 // Makes all regular files below the directory immutable.
 bool states_protect(const struct tool_directory *directory, struct text *why);

@@ -17,23 +17,27 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/persistent_id.h"
+#include "fs/protocol/promises/host_clocks.h"
 #include "fs/schedule/revert_locks.h"
 #include "fs/schedule/schedule_cache.h"
-#include "fs/schedule/schedule_follow.h"
+#include "fs/schedule/schedule_find.h"
+#include "fs/schedule/schedule_takeover.h"
 #include "fs/trees/tool_emptied.h"
-#include "fs/trees/tool_locate.h"
 #include "fs/trees/tool_tree_lock.h"
+
+#define TIME_FORMAT "%Y%m%dT%H%M%SZ"
 
 enum { RETRY_S = 300, EVENT_EVERY_S = 3600, MESSAGE_BYTES = 2048, IDENTITY_BYTES = 64 };
 
 struct run {
     struct schedule *schedule;
     struct json_object *record;
-    const char *path;
+    const char *path, *mount;
     int folder; // of `path`
     uint64_t now;
     bool is_vm;
@@ -43,26 +47,27 @@ struct run {
 static struct job_times times_of(struct json_object *record)
 {
     return (struct job_times){
-        .interval_s = json_number(record, "interval_seconds"),
+        .rhythm = {.interval_s = json_number(record, "interval_seconds")},
         .retry_s = RETRY_S,
         .added = json_number(record, "added"),
         .attempt = json_number(record, "last_attempt"),
         .success = json_number(record, "last_success"),
         .has_failed = json_flag(record, "failed"),
+        .others = job_other_runs_decode(json_object_object_get(record, JOB_OTHER_RUNS)),
     };
 }
 
 uint64_t schedule_due_time(struct json_object *record)
 {
     const struct job_times times = times_of(record);
-    return job_next_period(&times);
+    return job_due_time(&times, (uint64_t)time(NULL));
 }
 
 static bool is_due(struct json_object *record, uint64_t now)
 {
     const struct job_times times = times_of(record);
     return record != NULL &&
-           (*json_text(record, "pending") != '\0' || job_is_due_in_period(&times, now));
+           (*json_text(record, "pending") != '\0' || job_next_time(&times, now) <= now);
 }
 
 // --- other programs ------------------------------------------------------------------------------
@@ -174,8 +179,8 @@ static void choose_name(const struct run *run, struct text *name)
     char stamp[32];
     struct tm utc;
     uint16_t random;
-    CHECK(strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ",
-                   gmtime_r(&(time_t){(time_t)run->now}, &utc)) > 0);
+    CHECK(strftime(stamp, sizeof(stamp), TIME_FORMAT, gmtime_r(&(time_t){(time_t)run->now}, &utc)) >
+          0);
     CHECK(getrandom(&random, sizeof(random), 0) == sizeof(random));
     text_add(name, "%s-%s-%04x", json_text(run->record, "name"), stamp, random);
 }
@@ -209,24 +214,53 @@ static bool create(const struct run *run)
     return settle_pending(run) && is_made;
 }
 
-// From the newest to the oldest, so that snapshots that are gone do not count.
+// Snapshots that are gone must not count.
+static bool forget_missing(const struct run *run, struct json_object *snapshots)
+{
+    for (size_t i = json_length(snapshots); i-- > 0;) {
+        struct json_object *entry = json_at(snapshots, i);
+        TEXT(identity, IDENTITY_BYTES);
+        if (!identify(run, json_text(entry, "name"), &identity))
+            return false;
+        // Older releases recorded no birth time on Linux before 6.6. The name has a random part.
+        if (identity.length == 0 ||
+            !file_identity_texts_may_match(identity.bytes, json_text(entry, "identity")))
+            json_object_array_del_idx(snapshots, i, 1);
+    }
+    return true;
+}
+
+// The date that choose_name has put into it, or 0.
+static uint64_t time_of_name(const char *name)
+{
+    size_t length = strlen(name), suffix = strlen("20300101T000000Z-0000");
+    struct tm utc = {0};
+    return length >= suffix && strptime(name + length - suffix, TIME_FORMAT, &utc) != NULL
+               ? (uint64_t)timegm(&utc)
+               : 0;
+}
+
 static bool prune(const struct run *run)
 {
     struct json_object *snapshots = json_object_object_get(run->record, "snapshots");
-    uint64_t kept = 0;
+    const struct retention_policy policy = {.last = json_number(run->record, "keep"),
+                                            .rhythm = times_of(run->record).rhythm};
+    struct host_clocks clocks = {.asked_ms = 0};
     bool is_pruned = true;
-    for (size_t i = json_object_array_length(snapshots); i-- > 0;) {
-        struct json_object *entry = json_object_array_get_idx(snapshots, i);
-        const char *name = json_text(entry, "name");
-        TEXT(identity, IDENTITY_BYTES);
-        if (!identify(run, name, &identity))
-            return false;
-        // Older releases recorded no birth time on Linux before 6.6. The name has a random part.
-        bool is_ours = identity.length > 0 &&
-                       file_identity_texts_may_match(identity.bytes, json_text(entry, "identity"));
-        if (is_ours && kept++ < json_number(run->record, "keep"))
+    if (!forget_missing(run, snapshots))
+        return false;
+    size_t count = json_length(snapshots);
+    CLEANUP_FREE struct retention_backup *all = memory_new((count + 1) * sizeof(*all));
+    for (size_t i = 0; i < count; i++)
+        all[i] = (struct retention_backup){
+            .is_full = true, .time = time_of_name(json_text(json_at(snapshots, i), "name"))};
+    const struct clock_facts *facts = host_clocks_read(&clocks, run->mount);
+    retention_apply(all, count, &policy, facts);
+    json_add_text(run->record, "retention_hold", retention_find_hold(all, count, &policy, facts));
+    for (size_t i = count; i-- > 0;) {
+        if (!all[i].is_expired)
             continue;
-        if (!is_ours || ask_lunfs(run, "delete", name))
+        if (ask_lunfs(run, "delete", json_text(json_at(snapshots, i), "name")))
             json_object_array_del_idx(snapshots, i, 1);
         else
             is_pruned = false;
@@ -247,16 +281,24 @@ static bool check_not_emptied(const struct run *run)
     return false;
 }
 
+static bool is_its_directory(const struct run *run, int folder)
+{
+    struct persistent_id id;
+    return *json_text(run->record, "id") == '\0' ||
+           (persistent_id_read(folder, &id) == 0 &&
+            strcmp(id.text, json_text(run->record, "id")) == 0);
+}
+
 static bool take_snapshot(struct run *run)
 {
-    if (schedule_find_tie(run->schedule) != SCHEDULE_AT_HOME) {
+    const char *rest = run->path + strlen(run->mount);
+    CLEANUP_CLOSE int volume = open(run->mount, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP_CLOSE int folder =
+        path_beneath_open(volume, *rest != '\0' ? rest + 1 : ".", O_PATH | O_DIRECTORY, 0);
+    if (!is_its_directory(run, folder)) {
         text_add(run->message, "the VM was deleted, or moved to a volume that is not mounted here");
         return false;
     }
-    schedule_tie(run->schedule);
-    CLEANUP_CLOSE int volume = open(run->schedule->store->mount, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    CLEANUP_CLOSE int folder =
-        path_beneath_open(volume, json_text(run->record, "directory"), O_PATH | O_DIRECTORY, 0);
     if (folder < 0) {
         text_add(run->message, "%s", path_beneath_error_text(folder));
         return false;
@@ -266,12 +308,7 @@ static bool take_snapshot(struct run *run)
     if (!take_over(run))
         return false;
     const struct job_times times = times_of(run->record);
-    if (job_is_ahead(&times, run->now)) {
-        text_add(run->message, "the last snapshot is dated in the future; correct the clocks of "
-                               "all nodes, and add the schedule again");
-        return false;
-    }
-    bool is_wanted = run->now >= job_next_period(&times);
+    bool is_wanted = run->now >= job_due_time(&times, run->now);
     if (is_wanted && !check_not_emptied(run))
         return false;
     // Also without a new one: a lower limit must free space on a volume that is too full for it.
@@ -297,25 +334,30 @@ static void report_failure(const struct run *run)
         lock.st_mtime <= times[1].tv_sec + RETRY_S)
         return;
     futimens(run->schedule->lock, times);
-    command_event_step(
-        run->schedule->store->mount,
-        &(struct event_post){.kind = "schedule.failed",
-                             .message = sentence.bytes,
-                             .vm = run->is_vm || id != NULL ? basename(run->path) : NULL,
-                             .vm_id = id,
-                             .user = "",
-                             .level = EVENT_ERROR});
+    command_event_step(run->mount, &(struct event_post){
+                                       .kind = "schedule.failed",
+                                       .message = sentence.bytes,
+                                       .vm = run->is_vm || id != NULL ? basename(run->path) : NULL,
+                                       .vm_id = id,
+                                       .user = "",
+                                       .level = EVENT_ERROR});
 }
 
-static bool run_locked(struct schedule *schedule, uint64_t now)
+static bool run_locked(struct schedule *schedule, const char *path, uint64_t now)
 {
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
     char node[HOST_NAME_MAX + 1] = "";
-    TEXT(path, 2 * PATH_MAX);
     TEXT(message, MESSAGE_BYTES);
     TEXT(of_saving, MESSAGE_BYTES);
-    schedule_add_path(schedule, &path);
-    struct run run = {schedule, schedule->record, path.bytes, -1, now, false, &message};
+    mount_type_list_volumes(&volumes);
+    const char *mount = paths_find_holder(&volumes, path);
+    if (mount == NULL) // another host has that volume
+        return true;
+    struct run run = {schedule, schedule->record, path, mount, -1, now, false, &message};
+    const struct job_times before = times_of(run.record);
     bool is_done = take_snapshot(&run);
+    json_object_object_add(run.record, JOB_OTHER_RUNS,
+                           job_other_runs_encode(job_note_run(&before, now)));
     gethostname(node, sizeof(node) - 1);
     if (*json_text(run.record, "pending") == '\0')
         json_add_number(run.record, "last_attempt", now);
@@ -333,82 +375,81 @@ static bool run_locked(struct schedule *schedule, uint64_t now)
     return is_done;
 }
 
-static bool run_if_due(struct schedule *schedule, bool follows, struct text *why);
-
-static bool run_moved(const char *path, const char *name, struct text *why)
-{
-    CLEANUP_PATHS struct paths volume = {.count = 0};
-    struct schedule_store store;
-    struct schedule schedule = {.lock = -1};
-    mount_type_find_volume(path, &volume);
-    if (volume.count == 0)
-        return true;
-    const char *mount = volume.each[0];
-    bool is_done = schedule_store_open(&store, mount, false, why) &&
-                   schedule_find(&schedule, &store, path + strlen(mount) + 1, name, false, why) &&
-                   run_if_due(&schedule, false, why);
-    schedule_deinit(&schedule);
-    schedule_store_close(&store);
-    return is_done;
-}
-
-// A VM that is not found is reported by the run.
-static bool follow_and_run(struct schedule *schedule, uint64_t now, struct text *why)
+// A path in the store is corrected at once, so that listings need not search, and so that a host
+// that has only the VM's former volume leaves the schedule to the others.
+static bool has_work(struct schedule *schedule)
 {
     char path[PATH_MAX];
-    struct persistent_id id;
-    TEXT(former, 2 * PATH_MAX);
-    TEXT(name, NAME_MAX + 1);
-    TEXT(ignored, 1);
-    schedule_add_path(schedule, &former);
-    text_add(&name, "%s", json_text(schedule->record, "name"));
-    if (schedule_find_tie(schedule) != SCHEDULE_ASTRAY ||
-        !tool_locate_read(schedule->record, &id) || !tool_locate(&id, former.bytes, path, &ignored))
-        return run_locked(schedule, now);
-    return schedule_move(schedule, path, why) && run_moved(path, name.bytes, why);
+    schedule->is_due = is_due(schedule->record, (uint64_t)time(NULL));
+    if (schedule_awaits_takeover(schedule))
+        return true;
+    enum schedule_place place = schedule_locate(schedule, false, path);
+    return (place == SCHEDULE_PRESENT && schedule->is_in_store &&
+            strcmp(path, json_text(schedule->record, "directory")) != 0) ||
+           (place <= SCHEDULE_LOST && schedule->is_due);
+}
+
+static bool note_path(struct schedule *schedule, const char *path, struct text *why)
+{
+    if (!schedule->is_in_store || strcmp(path, json_text(schedule->record, "directory")) == 0)
+        return true;
+    schedule_set_path(schedule, path);
+    if (*json_text(schedule->record, "pending") == '\0') // it may have missed its directory
+        json_add_number(schedule->record, "last_attempt", 0);
+    return schedule_save(schedule, why);
 }
 
 // The record is read again under the lock: another node may just have taken the snapshot.
-static bool run_if_due(struct schedule *schedule, bool follows, struct text *why)
+static bool run_if_due(struct schedule *schedule, struct text *why)
 {
-    if (!schedule_load(schedule, why))
-        return false;
-    if (!is_due(schedule->record, (uint64_t)time(NULL)) ||
-        schedule_find_tie(schedule) == SCHEDULE_COPIED)
-        return true;
+    char path[PATH_MAX];
     bool is_busy;
+    if (!has_work(schedule))
+        return true;
     if (!schedule_try_lock(schedule, &is_busy, why))
         return is_busy;
-    uint64_t now = (uint64_t)time(NULL);
-    if (!schedule_load(schedule, why))
+    if (!schedule_load(schedule, why) || schedule->record == NULL)
+        return why->length == 0;
+    if (schedule_awaits_takeover(schedule) && schedule_take_over(schedule, why))
+        return why->length == 0;
+    if (schedule_locate(schedule, true, path) > SCHEDULE_LOST)
+        return true;
+    if (!note_path(schedule, path, why))
         return false;
-    return !is_due(schedule->record, now) ||
-           (follows ? follow_and_run(schedule, now, why) : run_locked(schedule, now));
+    if (schedule->is_in_store || schedule_is_at_its_path(schedule))
+        schedule_tie(schedule);
+    uint64_t now = (uint64_t)time(NULL);
+    return !is_due(schedule->record, now) || run_locked(schedule, path, now);
 }
 
+struct turn {
+    bool has_schedules, has_failed;
+};
+
+static void run_one(void *context, struct schedule *schedule)
+{
+    struct turn *turn = context;
+    TEXT(path, PATH_MAX);
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    schedule_add_path(schedule, &path);
+    turn->has_schedules = true;
+    turn->has_failed |= !run_if_due(schedule, &why);
+    if (why.length > 0)
+        tool_fail(TOOL_EXIT_FAILURE, "cannot run a snapshot schedule of %s: %s", path.bytes,
+                  why.bytes);
+}
+
+// The volume's own come first: they do not need the store, and some may move there.
 static bool run_volume(const char *mount)
 {
-    struct schedule_store store;
-    CLEANUP_PATHS struct paths ids = {.count = 0};
-    TEXT(of_store, TOOL_TREE_WHY_BYTES);
-    bool is_good = schedule_store_open(&store, mount, false, &of_store) &&
-                   schedule_store_list(&store, &ids, &of_store);
-    if (!is_good)
-        tool_fail(TOOL_EXIT_FAILURE, "%s", of_store.bytes);
-    for (size_t i = 0; i < ids.count; i++) {
-        struct schedule schedule;
-        TEXT(why, TOOL_TREE_WHY_BYTES);
-        schedule_init(&schedule, &store, ids.each[i]);
-        bool is_done = run_if_due(&schedule, true, &why);
-        if (!is_done && why.length > 0)
-            tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-        is_good = is_good && is_done;
-        schedule_deinit(&schedule);
-    }
-    if (store.folder.fd >= 0)
-        volume_cache_renew(&schedule_cache, mount, true);
-    schedule_store_close(&store);
-    return is_good;
+    struct turn turn = {.has_failed = false};
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    schedule_visit_own(mount, run_one, &turn, &why);
+    schedule_visit_store(mount, run_one, &turn, &why);
+    if (why.length > 0)
+        tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    volume_cache_renew(&schedule_cache, mount, turn.has_schedules);
+    return !turn.has_failed && why.length == 0;
 }
 
 // While one volume keeps its process waiting, the others get their next turns.

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes the snapshots that are due, and deletes those beyond a schedule's limit.
-//
-// Time is divided into periods of a schedule's interval, counted from 1970 in UTC, and each period
-// gets one snapshot. Nodes whose clocks differ a little therefore agree on whether it was taken.
+// Each period of its interval, counted from 1970 in UTC, gets one (base/jobs/job_policy.h).
 #pragma once
 
 #include <stdint.h>

@@ -149,7 +149,8 @@ static struct json_object *nodes_of_device(const struct tool_target *target)
     if (device == NULL)
         return NULL;
     read_slots(device, geometry, first);
-    unsigned wait_ms = longest_beat_ms(first, geometry->slot_count);
+    // Two beats, because a write takes time too.
+    unsigned wait_ms = 2 * longest_beat_ms(first, geometry->slot_count);
     struct timespec wait = {wait_ms / 1000, (long)(wait_ms % 1000) * 1000000};
     nanosleep(&wait, NULL);
     read_slots(device, geometry, second);

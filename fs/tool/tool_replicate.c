@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/replicate/authority.h"
 #include "fs/replicate/follow.h"
 #include "fs/replicate/receiver.h"
 #include "fs/replicate/relocation.h"
@@ -78,8 +79,8 @@ static bool parse_settings(const struct cli_call *call, struct json_object *sett
 {
     static const struct value_rule interval = {.name = "interval",
                                                .example = "15min",
-                                               .min = 60000,
-                                               .max = 366 * 86400000ULL,
+                                               .min = REPLICATED_INTERVAL_S_MIN * 1000ULL,
+                                               .max = REPLICATED_INTERVAL_S_MAX * 1000ULL,
                                                .step = 1000};
     static const struct value_rule keep = {
         .name = "number of states", .example = "4", .max = REPLICATED_KEEP_MAX};
@@ -144,8 +145,10 @@ static int run_add(const struct cli_call *call)
         json_add_number(source.record, "keep", KEEP_DEFAULT);
         json_add_number(source.record, "added_time", (uint64_t)time(NULL));
     }
-    if (strcmp(json_text(source.record, "target"), call->operands[1]) != 0)
+    if (strcmp(json_text(source.record, "target"), call->operands[1]) != 0) {
         replicated_set(&source, "attempt_time", NULL);
+        replicated_set(&source, JOB_OTHER_RUNS, NULL);
+    }
     json_object_object_foreach(settings, name, value)
         json_object_object_add(source.record, name, json_object_get(value));
     if (!replicated_save(&source))
@@ -155,6 +158,35 @@ static int run_add(const struct cli_call *call)
                        source.path, call->operands[1],
                        json_number(source.record, "interval_seconds"),
                        replicated_is(&source, ROLE_PRIMARY) ? "" : " once it is primary");
+}
+
+static int run_protect(const struct cli_call *call)
+{
+    static const struct value_rule rule = {.name = "age",
+                                           .example = "3d",
+                                           .max = 366 * 86400000ULL,
+                                           .step = 1000,
+                                           .allows_zero = true};
+    const char *value = cli_value(call, "min-age");
+    uint64_t age_ms;
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    REPLICATED(replica, &why);
+    if (value == NULL)
+        return cli_refuse(call, "--min-age is required");
+    if (!value_parse_duration(value, &rule, &age_ms, &why))
+        return cli_refuse(call, "%s", why.bytes);
+    if (!open_known(&replica, call, REPLICATED_LOCK_WAIT_S))
+        return fail(&why);
+    json_add_number(replica.record, "min_age_seconds", age_ms / 1000);
+    if (!replicated_save(&replica))
+        return fail(&why);
+    if (replicated_is(&replica, ROLE_PRIMARY))
+        tool_fail(
+            TOOL_EXIT_OK,
+            "warning: this is the source; run the command at the target to protect its states");
+    return tool_report(call, describe(&replica),
+                       "%s keeps each state that it receives for %" PRIu64 " s after the next",
+                       replica.path, age_ms / 1000);
 }
 
 static bool open_any(struct replicated *replicated, const char *path)
@@ -431,10 +463,32 @@ static int run_status(const struct cli_call *call)
     if (*json_text(status, "stray") != '\0')
         escape_printf("\nwarning: it cannot be promoted until %s is moved away\n",
                       json_text(status, "stray"));
+    if (replicated_is(&replicated, ROLE_REPLICA))
+        printf("\nEach state stays for at least %llu s after the next.\n",
+               json_number(status, "min_age_seconds"));
+    if (*json_text(status, "retention_hold") != '\0')
+        escape_printf("\nwarning: old states are not deleted: %s\n",
+                      json_text(status, "retention_hold"));
     print_states("here", status);
     if (cli_has(call, "remote"))
         print_states("at the target", json_object_object_get(status, "remote"));
     return TOOL_EXIT_OK;
+}
+
+static int run_check(const struct cli_call *call)
+{
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    prepare_process();
+    struct json_object *result = authority_check(call->operands[0],
+                                                 cli_has(call, "force")       ? AUTHORITY_FORCED
+                                                 : cli_has(call, "recovered") ? AUTHORITY_RECOVERED
+                                                                              : AUTHORITY_NO_WORD,
+                                                 &why);
+    if (result == NULL)
+        return fail(&why);
+    text_add(&why, "%s: %s", json_text(result, "verdict"),
+             json_text_or(result, "reason", "no other site has taken its place"));
+    return tool_report(call, result, "%s", why.bytes);
 }
 
 static int run_list(const struct cli_call *call)
@@ -482,6 +536,19 @@ static const struct cli_command add_command = {
              {.name = "ssh-config", .value = "FILE", .help = "Configuration file for ssh"}),
          cli_json_options},
     .run = run_add,
+};
+
+static const struct cli_command protect_command = {
+    .name = "protect",
+    .operands = "DIRECTORY",
+    .summary = "Set how long a replica keeps its states, whatever the source asks",
+    .notes = "Run it at the target. The time begins when the next state has been received.",
+    .examples = "lunfs replicate protect /vm/guest1 --min-age 3d\n",
+    .options = {CLI_OPTIONS({.name = "min-age",
+                             .value = "TIME",
+                             .help = "Keep each state at least this long (a new replica has 1d)"}),
+                id_options, cli_json_options},
+    .run = run_protect,
 };
 
 static const struct cli_command remove_command = {
@@ -565,6 +632,22 @@ static const struct cli_command status_command = {
     .run = run_status,
 };
 
+static const struct cli_command check_command = {
+    .name = "check",
+    .operands = "DIRECTORY",
+    .summary = "Ask whether the other site has been promoted in a directory's place",
+    .notes = "lunvm does so before each start. The verdict is use, doubt, wait or replaced.",
+    .examples = "lunfs replicate check /vm/guest1\n",
+    .options = {CLI_OPTIONS(
+                    {.name = "force",
+                     .help = "Confirm that a site that does not answer has not been promoted"},
+                    {.name = "recovered",
+                     .help = "The directory and its job have come from a backup, so it must wait "
+                             "for an answer"}),
+                cli_json_options},
+    .run = run_check,
+};
+
 static const struct cli_command list_command = {
     .name = "list",
     .operands = "[MOUNT]",
@@ -616,8 +699,8 @@ const struct cli_command tool_replicate_command = {
     .name = "replicate",
     .summary = "Keep a copy of a directory at another site",
     .notes = "Snapshots are sent over ssh to a volume of another cluster. Only changes travel.",
-    .subcommands =
-        CLI_COMMANDS(&add_command, &remove_command, &move_command, &follow_command,
-                     &relocate_command, &run_command, &due_command, &status_command, &list_command,
-                     &handover_command, &promote_command, &receive_command),
+    .subcommands = CLI_COMMANDS(&add_command, &protect_command, &remove_command, &move_command,
+                                &follow_command, &relocate_command, &run_command, &due_command,
+                                &status_command, &check_command, &list_command, &handover_command,
+                                &promote_command, &receive_command),
 };

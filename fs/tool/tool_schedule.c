@@ -16,9 +16,10 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/persistent_id.h"
-#include "fs/schedule/schedule_follow.h"
+#include "fs/schedule/schedule_find.h"
 #include "fs/schedule/schedule_run.h"
-#include "fs/schedule/schedule_store.h"
+#include "fs/schedule/schedule_takeover.h"
+#include "fs/trees/tool_locate.h"
 #include "fs/trees/tool_tree_lock.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
@@ -29,10 +30,9 @@ enum { NAME_LENGTH_MAX = 32, MS_PER_S = 1000, OVERDUE_AFTER_S = 300, KEEP_MAX = 
 
 struct change {
     const struct cli_call *call;
-    const char *name, *directory; // relative to the mount point
+    const char *name;
     uint64_t interval_ms, keep;   // 0: not given
     char id[PERSISTENT_ID_BYTES]; // "": not given
-    struct schedule schedule;
     struct text *why;
 };
 
@@ -48,29 +48,38 @@ static bool check_directory(const char *path, struct text *why)
     return why->length == 0;
 }
 
-static bool add(struct change *change)
+// If its VM has just left, the schedule would go by the path, and wait for a namesake.
+static bool give_to(struct schedule *schedule, const char *path, struct text *why)
 {
-    struct schedule *schedule = &change->schedule;
+    char id[PERSISTENT_ID_BYTES];
+    text_copy(id, sizeof(id), schedule->key);
+    schedule_set_path(schedule, path);
+    if (schedule->is_in_store)
+        json_add_text(schedule->record, "id", id);
+    schedule_tie(schedule);
+    json_add_number(schedule->record, "last_attempt", 0); // after a failure, try again at once
+    if (!check_directory(path, why))
+        return false;
+    if (schedule->is_in_store && !schedule_is_at_its_path(schedule)) {
+        text_add(why, "another command has just replaced %s; try again", path);
+        return false;
+    }
+    return schedule_save(schedule, why);
+}
+
+static bool add(const struct change *change, struct schedule *schedule, const char *path)
+{
     uint64_t now = (uint64_t)time(NULL);
     if (schedule->record == NULL && (change->interval_ms == 0 || change->keep == 0)) {
         text_add(change->why, "a new schedule needs --interval and --keep");
         return false;
     }
-    if (!schedule_lock(schedule, change->why) || !schedule_load(schedule, change->why))
-        return false;
     if (schedule->record == NULL) {
         schedule->record = tool_result_number("version", 1);
         json_add_text(schedule->record, "name", change->name);
         json_add_array(schedule->record, "snapshots");
     }
     struct json_object *record = schedule->record;
-    json_add_text(record, "directory", change->directory);
-    schedule_tie(schedule);
-    // If its VM has just left, the schedule would go by the path, and wait for a namesake.
-    TEXT(path, 2 * PATH_MAX);
-    schedule_add_path(schedule, &path);
-    if (!check_directory(path.bytes, change->why))
-        return false;
     if (change->interval_ms != 0)
         json_add_number(record, "interval_seconds", change->interval_ms / MS_PER_S);
     if (change->keep != 0)
@@ -78,29 +87,20 @@ static bool add(struct change *change)
     if (json_number(record, "last_success") > now + OVERDUE_AFTER_S)
         json_add_number(record, "last_success", 0);
     json_add_number(record, "added", now);
-    json_add_number(record, "last_attempt", 0); // after a failure, try again at once
-    return schedule_save(schedule, change->why);
+    return give_to(schedule, path, change->why);
 }
 
-static bool remove_one(struct change *change)
+static bool remove_one(const struct change *change, const struct schedule *schedule)
 {
-    if (change->schedule.record == NULL) {
-        text_add(change->why, "%s has no schedule %s; `lunfs schedule list` shows the schedules",
-                 *change->id != '\0' ? change->id : change->call->operands[0], change->name);
-        return false;
-    }
-    if (!schedule_lock(&change->schedule, change->why) ||
-        !schedule_load(&change->schedule, change->why))
-        return false;
-    if (*change->id == '\0' || strcmp(json_text(change->schedule.record, "id"), change->id) == 0)
-        return schedule_remove(&change->schedule, change->why);
-    text_add(change->why, "another command has just changed the schedule; try again");
+    if (schedule->record != NULL)
+        return schedule_remove(schedule, change->why);
+    text_add(change->why, "%s has no schedule %s; `lunfs schedule list` shows the schedules",
+             *change->id != '\0' ? change->id : change->call->operands[0], change->name);
     return false;
 }
 
 struct location {
     char path[PATH_MAX], mount[PATH_MAX];
-    const char *directory; // relative to the mount point
 };
 
 // A directory that `may_be_gone` has been deleted or renamed.
@@ -124,27 +124,19 @@ static bool locate(const char *given, bool may_be_gone, struct location *locatio
         return false;
     }
     text_copy(location->mount, sizeof(location->mount), mount);
-    location->directory = path[strlen(mount)] != '\0' ? path + strlen(mount) + 1 : ".";
     return may_be_gone || check_directory(path, why);
 }
 
-static bool apply(struct change *change, bool adds)
+static bool apply(const struct change *change, bool adds)
 {
     struct location location;
-    struct schedule_store store;
-    if (!locate(change->call->operands[0], !adds, &location, change->why))
-        return false;
-    change->directory = location.directory;
-    schedule_init(&change->schedule, &store, "");
-    bool is_done =
-        schedule_store_open(&store, location.mount, adds, change->why) &&
-        (*change->id != '\0'
-             ? schedule_find_by_id(&change->schedule, &store, change->id, change->name, change->why)
-             : schedule_find(&change->schedule, &store, change->directory, change->name, !adds,
-                             change->why)) &&
-        (adds ? add(change) : remove_one(change));
-    schedule_deinit(&change->schedule);
-    schedule_store_close(&store);
+    const struct schedule_wish wish = {location.mount, location.path, change->name, change->id,
+                                       adds};
+    SCHEDULE(schedule);
+    bool is_done = locate(change->call->operands[0], !adds, &location, change->why) &&
+                   schedule_take(&schedule, &wish, change->why) &&
+                   (adds ? add(change, &schedule, location.path) : remove_one(change, &schedule));
+    schedule_close(&schedule);
     if (is_done && adds)
         tool_check_promise(ABILITY_SCHEDULES, location.mount);
     return is_done;
@@ -197,34 +189,80 @@ static int run_change(const struct cli_call *call)
 
 // --- move ----------------------------------------------------------------------------------------
 
+struct moving {
+    const struct location *from, *to;
+    struct persistent_id id; // of `to`
+    bool is_found;
+    struct text *why;
+};
+
+// One of that name there is replaced. If this is interrupted, both exist until it is repeated.
+static bool move_one(const struct moving *moving, struct schedule *old)
+{
+    char name[NAME_LENGTH_MAX + 1];
+    const struct schedule_wish wish = {moving->to->mount, moving->to->path, name, "", true};
+    SCHEDULE(new);
+    text_copy(name, sizeof(name), json_text(old->record, "name"));
+    if (!schedule_take(&new, &wish, moving->why))
+        return false;
+    bool is_same = strcmp(new.folder_path, old->folder_path) == 0 && strcmp(new.key, old->key) == 0;
+    if (is_same && new.record != NULL) // it was renamed, and renamed back
+        return give_to(&new, moving->to->path, moving->why);
+    if (is_same || !schedule_lock(old, moving->why) || !schedule_load(old, moving->why) ||
+        old->record == NULL)
+        return moving->why->length == 0;
+    if (new.record != NULL &&
+        json_number(new.record, "added") == json_number(old->record, "added") &&
+        strcmp(json_text(new.record, "former"), json_text(old->record, "directory")) == 0)
+        return schedule_remove(old, moving->why); // the new one may have taken snapshots since
+    json_object_put(new.record);
+    new.record = json_object_get(old->record);
+    return give_to(&new, moving->to->path, moving->why) && schedule_remove(old, moving->why);
+}
+
+// One of release 0.3.0 has no ID yet. One that must wait for a host of 0.4.0 finds its VM anyway.
+static bool follow_one(const struct moving *moving, struct schedule *schedule)
+{
+    if (!schedule_lock(schedule, moving->why) || !schedule_load(schedule, moving->why) ||
+        schedule->record == NULL)
+        return moving->why->length == 0;
+    if (schedule_awaits_takeover(schedule))
+        return schedule_take_over(schedule, moving->why);
+    return (!schedule->is_in_store && *json_text(schedule->record, "id") != '\0') ||
+           give_to(schedule, moving->to->path, moving->why);
+}
+
+// A VM's schedule may have found the new directory by itself.
+static void move_if_meant(void *context, struct schedule *schedule)
+{
+    struct moving *moving = context;
+    char present[PATH_MAX];
+    TEXT(path, 2 * PATH_MAX);
+    schedule_add_path(schedule, &path);
+    bool is_own =
+        *moving->id.text != '\0' && strcmp(json_text(schedule->record, "id"), moving->id.text) == 0;
+    if (moving->why->length == 0 && strcmp(path.bytes, moving->from->path) == 0 &&
+        schedule_locate(schedule, false, present) != SCHEDULE_ELSEWHERE) {
+        moving->is_found = true;
+        (is_own ? follow_one : move_one)(moving, schedule);
+    } else if (is_own && strcmp(json_text(schedule->record, "former"), moving->from->path) == 0) {
+        moving->is_found = true;
+    }
+}
+
 // A damaged schedule, which `list` reports, does not hold up the others.
 static bool move_all(const struct location *from, const struct location *to, struct text *why)
 {
-    struct schedule_store store;
-    CLEANUP_PATHS struct paths ids = {.count = 0};
-    TEXT(ignored, 1);
-    bool is_found = false, is_done = schedule_store_open(&store, from->mount, false, why) &&
-                                     schedule_store_list(&store, &ids, why);
-    for (size_t i = 0; i < ids.count && is_done; i++) {
-        struct schedule schedule;
-        schedule_init(&schedule, &store, ids.each[i]);
-        char former[SCHEDULE_ID_BYTES];
-        const char *directory =
-            schedule_load(&schedule, &ignored) ? json_text(schedule.record, "directory") : "";
-        schedule_id_of(from->directory, json_text(schedule.record, "name"), former);
-        if (strcmp(directory, from->directory) == 0) {
-            is_found = true;
-            is_done = schedule_move(&schedule, to->path, why);
-        } else if (strcmp(directory, to->directory) == 0 &&
-                   *json_text(schedule.record, "id") != '\0') {
-            is_found |= strcmp(json_text(schedule.record, "moved_from"), former) == 0; // by itself
-        }
-        schedule_deinit(&schedule);
-    }
-    schedule_store_close(&store);
-    if (is_done && !is_found)
+    struct moving moving = {from, to, .why = why};
+    TEXT(problem, TOOL_TREE_WHY_BYTES);
+    (void)persistent_id_read_path(to->path, &moving.id); // only a VM has to have one
+    bool is_read = schedule_visit_own(from->mount, move_if_meant, &moving, &problem) &&
+                   schedule_visit_store(NULL, move_if_meant, &moving, &problem);
+    if (why->length == 0 && !moving.is_found && is_read)
         text_add(why, "%s has no schedule; `lunfs schedule list` shows the schedules", from->path);
-    return is_done && is_found;
+    else if (why->length == 0 && !moving.is_found)
+        text_add(why, "%s", problem.bytes);
+    return why->length == 0;
 }
 
 static int run_move(const struct cli_call *call)
@@ -245,23 +283,53 @@ static int run_move(const struct cli_call *call)
                                       : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
 }
 
+static void follow_if_meant(void *context, struct schedule *schedule)
+{
+    const struct moving *moving = context;
+    struct persistent_id id;
+    TEXT(path, 2 * PATH_MAX);
+    schedule_add_path(schedule, &path);
+    bool is_here = strcmp(path.bytes, moving->to->path) == 0;
+    if (moving->why->length == 0 &&
+        (tool_locate_read(schedule->record, &id)
+             ? tool_locate_is_same(&id, &moving->id) && !(is_here && schedule->is_in_store)
+             : is_here))
+        follow_one(moving, schedule);
+}
+
+static bool follow_all(const struct location *location, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct moving moving = {.to = location, .why = why};
+    TEXT(problem, TOOL_TREE_WHY_BYTES);
+    bool is_read = true;
+    if (!schedule_identify_vm(location->path, &moving.id))
+        return true;
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count && is_read; i++)
+        is_read = schedule_visit_own(volumes.each[i], follow_if_meant, &moving, &problem);
+    if (!(is_read && schedule_visit_store(NULL, follow_if_meant, &moving, &problem)) &&
+        why->length == 0)
+        text_add(why, "%s", problem.bytes);
+    return why->length == 0;
+}
+
 static int run_follow(const struct cli_call *call)
 {
     struct location location;
     TEXT(why, TOOL_TREE_WHY_BYTES);
     if (geteuid() != 0)
         return refuse_user();
-    return locate(call->operands[0], false, &location, &why) && schedule_gather(location.path, &why)
+    return locate(call->operands[0], false, &location, &why) && follow_all(&location, &why)
                ? TOOL_EXIT_OK
                : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
 }
 
 // --- list ----------------------------------------------------------------------------------------
 
-static const char *state_of(const struct schedule *schedule)
+static const char *state_of(struct json_object *record, enum schedule_place place)
 {
-    struct json_object *record = schedule->record;
-    if (schedule_find_tie(schedule) == SCHEDULE_COPIED)
+    if (place == SCHEDULE_COPIED)
         return "copy";
     if (json_flag(record, "failed"))
         return "failed";
@@ -270,43 +338,46 @@ static const char *state_of(const struct schedule *schedule)
     return json_number(record, "last_success") != 0 ? "ok" : "new";
 }
 
-static struct json_object *describe(const struct schedule *schedule)
+static void add_row(void *rows, struct schedule *schedule)
 {
+    char path[PATH_MAX];
+    enum schedule_place place = schedule_locate(schedule, false, path);
+    if (place == SCHEDULE_ELSEWHERE)
+        return;
     struct json_object *record = schedule->record, *names = json_object_new_array();
-    TEXT(path, 2 * PATH_MAX);
-    schedule_add_present_path(schedule, &path);
-    struct json_object *row = tool_result_text("directory", path.bytes);
+    struct json_object *row = tool_result_text("directory", path);
     json_add_text(row, "name", json_text(record, "name"));
     json_add_number(row, "interval_seconds", json_number(record, "interval_seconds"));
     json_add_number(row, "keep", json_number(record, "keep"));
-    json_add_text(row, "state", state_of(schedule));
+    json_add_text(row, "state", state_of(record, place));
     json_add_text(row, "vm_id", json_text_or(record, "id", NULL));
     json_add_number(row, "last_success", json_number(record, "last_success"));
     json_add_number(row, "due", schedule_due_time(record));
     json_add_text(row, "node", json_text(record, "node"));
     json_add_text(row, "message", json_text(record, "message"));
+    json_add_text(row, "retention_hold", json_string(record, "retention_hold"));
     for (unsigned i = 0; i < json_count(record, "snapshots"); i++)
         json_append_text(names, json_text(json_element(record, "snapshots", i), "name"));
     json_object_object_add(row, "snapshots", names);
-    return row;
+    json_object_array_add(rows, row);
 }
 
-static bool add_rows(struct json_object *rows, const char *mount)
+// The store comes last, so that a schedule which is being taken over is not missed.
+static bool add_rows(struct json_object *rows)
 {
-    struct schedule_store store;
-    CLEANUP_PATHS struct paths ids = {.count = 0};
-    TEXT(why, TOOL_TREE_WHY_BYTES);
-    if (schedule_store_open(&store, mount, false, &why))
-        schedule_store_list(&store, &ids, &why);
-    for (size_t i = 0; i < ids.count; i++) {
-        struct schedule schedule;
-        schedule_init(&schedule, &store, ids.each[i]);
-        if (schedule_load(&schedule, &why) && schedule.record != NULL)
-            json_object_array_add(rows, describe(&schedule));
-        schedule_deinit(&schedule);
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    bool is_whole = true;
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i <= volumes.count; i++) {
+        TEXT(why, TOOL_TREE_WHY_BYTES);
+        if (i < volumes.count)
+            schedule_visit_own(volumes.each[i], add_row, rows, &why);
+        else
+            schedule_visit_store(NULL, add_row, rows, &why);
+        if (why.length > 0)
+            is_whole = tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes) == TOOL_EXIT_OK;
     }
-    schedule_store_close(&store);
-    return why.length == 0 || tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes) == TOOL_EXIT_OK;
+    return is_whole;
 }
 
 static int compare_rows(const void *first, const void *second)
@@ -362,7 +433,6 @@ static void keep_rows_of(struct json_object *rows, const char *directory)
 
 static int run_list(const struct cli_call *call)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
     char only[PATH_MAX];
     if (geteuid() != 0)
         return refuse_user();
@@ -371,10 +441,7 @@ static int run_list(const struct cli_call *call)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", call->operands[0],
                          path_beneath_error_text(result));
     struct json_object *rows = json_object_new_array();
-    bool is_whole = true;
-    mount_type_list_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++)
-        is_whole = add_rows(rows, volumes.each[i]) && is_whole;
+    bool is_whole = add_rows(rows);
     if (call->operand_count > 0)
         keep_rows_of(rows, only);
     json_object_array_sort(rows, compare_rows);

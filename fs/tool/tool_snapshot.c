@@ -306,6 +306,7 @@ static bool revert(struct snapshot *snapshot)
         .lock = snapshot->lock,
         .is_forced = cli_has(snapshot->call, "force"),
         .keeps_links = cli_has(snapshot->call, "keep-links"),
+        .vm_record = cli_value(snapshot->call, "vm-record"),
         .why = snapshot->why,
     };
     return tool_clone_survey(&clone, &snapshot->locks) && tool_revert_run(&revert);
@@ -522,6 +523,10 @@ static const struct cli_option revert_options[] = {
              "replaces another owner's file with one that a user may have added to the snapshot"},
     {.name = "keep-links",
      .help = "For lunvm, which puts the disks of other volumes back itself",
+     .is_hidden = true},
+    {.name = "vm-record",
+     .value = "TEXT",
+     .help = "For lunvm: the vm.json that the VM gets in place of the snapshot's",
      .is_hidden = true},
     {0},
 };

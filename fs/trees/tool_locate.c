@@ -41,7 +41,13 @@ static int is_candidate(const struct dirent *entry)
 struct wanted {
     const struct persistent_id *id; // any `first` will do if this has none
     const char *skipped;            // NULL, or a folder
+    struct json_object *all;        // with this, none is wanted, and each is noted
 };
+
+static void add_key(struct text *key, const struct persistent_id *id)
+{
+    text_add(key, "%s %s", id->text, id->first);
+}
 
 static bool is_wanted(const struct wanted *wanted, const struct persistent_id *id)
 {
@@ -68,7 +74,12 @@ static bool find_in(const char *folder, const struct wanted *wanted, struct path
             lstat(below.bytes, &status) != 0 || status.st_dev != top.st_dev ||
             persistent_id_read_path(below.bytes, &each) != 0)
             continue;
-        is_found = is_wanted(wanted, &each);
+        TEXT(key, PERSISTENT_ID_VALUE_BYTES + 1);
+        add_key(&key, &each);
+        if (wanted->all != NULL)
+            json_add_text(wanted->all, key.bytes, below.bytes);
+        else
+            is_found = is_wanted(wanted, &each);
         if (is_found)
             text_copy(path, PATH_MAX, below.bytes);
         else if (pending != NULL && status.st_nlink != 2)
@@ -91,6 +102,21 @@ static bool find_anywhere(const struct wanted *wanted, const char *mount, char p
             return true;
     }
     return false;
+}
+
+struct json_object *tool_locate_all(void)
+{
+    const struct wanted wanted = {.all = json_object_new_object()};
+    char path[PATH_MAX];
+    find_anywhere(&wanted, NULL, path);
+    return wanted.all;
+}
+
+const char *tool_locate_look_up(struct json_object *all, const struct persistent_id *id)
+{
+    TEXT(key, PERSISTENT_ID_VALUE_BYTES + 1);
+    add_key(&key, id);
+    return json_string(all, key.bytes);
 }
 
 bool tool_locate_renamed(struct json_object *record, const char *mount, const char *former,
@@ -129,6 +155,6 @@ bool tool_locate_is_outside(const char *id, const char *folder)
     bool is_found = false;
     text_copy(any.text, sizeof(any.text), id);
     for (int i = 0; i < SEARCHES && !is_found; i++)
-        is_found = find_anywhere(&(struct wanted){&any, folder}, NULL, path);
+        is_found = find_anywhere(&(struct wanted){.id = &any, .skipped = folder}, NULL, path);
     return is_found;
 }

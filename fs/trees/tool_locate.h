@@ -20,8 +20,12 @@ bool tool_locate_is_same(const struct persistent_id *one, const struct persisten
 // False with a sentence in `why`.
 bool tool_locate(const struct persistent_id *id, const char *former, char path[PATH_MAX],
                  struct text *why);
-// The same for a listing: only on the volume `mount`, so that it waits for no other; and only a VM,
-// because a recovery plan knows other directories by their paths.
+// For many searches: one walk of all mounted volumes, for the caller to release, and the path that
+// it has found for an ID, or NULL.
+struct json_object *tool_locate_all(void);
+const char *tool_locate_look_up(struct json_object *all, const struct persistent_id *id);
+// As tool_locate, for a listing: only on the volume `mount`, so that it waits for no other; and
+// only a VM, because a recovery plan knows other directories by their paths.
 bool tool_locate_renamed(struct json_object *record, const char *mount, const char *former,
                          char path[PATH_MAX]);
 // Whether a directory outside `folder`, which has no links, has this ID, if only as a replica.

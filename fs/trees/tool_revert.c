@@ -227,13 +227,14 @@ bool tool_revert_run(const struct tool_revert *revert)
     const struct tool_directory *snapshots = revert->snapshots;
     TOOL_DIRECTORY(staged);
     TEXT(ignored, 1);
-    bool is_done = tool_clone_stage(snapshots, STAGED, &staged, revert->why) &&
-                   tool_revert_stage(revert, &staged) &&
-                   (revert->only != NULL ||
-                    tool_snapshot_vm_keep_present(revert->directory, &staged, revert->why)) &&
-                   check_all(revert, &staged) && move_all(revert, &staged) &&
-                   tool_revert_directories(revert) &&
-                   tool_lock_check(revert->lock, snapshots, TOOL_SNAPSHOT_LOCK, revert->why);
+    bool is_done =
+        tool_clone_stage(snapshots, STAGED, &staged, revert->why) &&
+        tool_revert_stage(revert, &staged) &&
+        (revert->only != NULL || tool_snapshot_vm_keep_present(revert->directory, &staged,
+                                                               revert->vm_record, revert->why)) &&
+        check_all(revert, &staged) && move_all(revert, &staged) &&
+        tool_revert_directories(revert) &&
+        tool_lock_check(revert->lock, snapshots, TOOL_SNAPSHOT_LOCK, revert->why);
     if (staged.fd >= 0 && tool_lock_check(revert->lock, snapshots, TOOL_SNAPSHOT_LOCK, &ignored))
         tool_tree_remove(snapshots, staged.name, false, &ignored); // else the next command does
     return is_done && tool_tree_sync(revert->directory, revert->why);

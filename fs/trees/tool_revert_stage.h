@@ -12,7 +12,8 @@ struct tool_revert {
     const char *only; // the one file that is reverted; NULL: all
     int lock;         // of `snapshots`, held exclusively
     bool is_forced;
-    bool keeps_links; // as for a clone
+    bool keeps_links;      // as for a clone
+    const char *vm_record; // NULL, or the text for vm.json
     struct text *why;
 };
 

@@ -11,17 +11,19 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/file_users.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
 #include "fs/trees/tool_path.h"
 #include "vhd/host/name.h"
 
 #define DESCRIPTION "vm.json"
-#define DISK_LIST   "disks.json"
+#define DISK_LIST   "disks.json" // beside a description of version 1 to 4
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 
@@ -117,7 +119,8 @@ bool tool_snapshot_vm_is_plain(const struct tool_directory *directory)
     int result = read_record(directory, DESCRIPTION, &description);
     if (result != 0) // tool_snapshot_vm_check refuses a damaged one
         return result != -EIO;
-    result = read_record(directory, DISK_LIST, &list);
+    list = json_object_get(json_object_object_get(description, "disk_records"));
+    result = list == NULL ? read_record(directory, DISK_LIST, &list) : 0;
     if (result == -EIO || result == -EBADMSG)
         return false;
     for (unsigned i = 0; i < json_count(list, "disks"); i++) {
@@ -129,13 +132,44 @@ bool tool_snapshot_vm_is_plain(const struct tool_directory *directory)
                            &ignored);
 }
 
-bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
-                                   const struct tool_directory *staged, struct text *why)
+// It keeps the owner and the mode of the snapshot's. 0 or -errno.
+static int replace_description(int folder, const char *text)
 {
-    static const char *const kept[] = {"running", "labels.json", "snapshots.json", "tolerance.json",
-                                       DISK_LIST};
+    struct draft draft;
+    struct stat old;
+    CLEANUP_JSON struct json_object *record = json_record_decode(text, strlen(text));
+    const char *pretty =
+        record != NULL ? json_record_encode(
+                             record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, NULL)
+                       : NULL;
+    if (pretty == NULL)
+        return -EBADMSG;
+    if (fstatat(folder, DESCRIPTION, &old, AT_SYMLINK_NOFOLLOW) != 0)
+        return -errno;
+    CLEANUP_CLOSE int file = draft_open_named(&draft, folder, "." DESCRIPTION, 0600);
+    bool is_written = file >= 0 && (geteuid() != 0 || fchown(file, old.st_uid, old.st_gid) == 0) &&
+                      fchmod(file, old.st_mode & DEFFILEMODE) == 0 &&
+                      draft_write(file, pretty, strlen(pretty)) == 0 &&
+                      draft_write(file, "\n", 1) == 0 &&
+                      draft_publish(&draft, file, DESCRIPTION, true) == 0;
+    draft_discard(&draft);
+    return full_volume_settle(folder, DESCRIPTION, record, is_written ? 0 : -errno);
+}
+
+bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
+                                   const struct tool_directory *staged, const char *record,
+                                   struct text *why)
+{
+    static const char *const kept[] = {"running", "labels.json", "snapshots.json",
+                                       "tolerance.json"};
     if (faccessat(directory->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
         return true;
+    errno = record != NULL ? -replace_description(staged->fd, record) : 0;
+    if (errno != 0)
+        return tool_tree_fail(why, staged, DESCRIPTION, "cannot write it");
+    // A VM of an earlier release keeps its list, which knows its later disks too.
+    if (faccessat(directory->fd, DISK_LIST, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+        unlinkat(staged->fd, DISK_LIST, 0);
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
         if (unlinkat(staged->fd, kept[i], 0) != 0 && errno != ENOENT)
             return tool_tree_fail(why, staged, kept[i], "cannot leave it out");

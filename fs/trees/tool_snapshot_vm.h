@@ -12,9 +12,12 @@ bool tool_snapshot_vm_check(const struct tool_directory *directory,
 // take its snapshot.
 bool tool_snapshot_vm_is_plain(const struct tool_directory *directory);
 // Takes from `staged` what a revert of a VM leaves as it is: its lock; its folder and tags, by
-// which permissions and jobs go; and its records of snapshots, disks and fault tolerance.
+// which permissions and jobs go; and its records of snapshots and fault tolerance. `record`,
+// unless NULL, replaces the staged vm.json. On a full volume that fails unless it fits into an
+// inode.
 bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
-                                   const struct tool_directory *staged, struct text *why);
+                                   const struct tool_directory *staged, const char *record,
+                                   struct text *why);
 // Whether the directory has a vm.json with a NIC, whose MAC address a plain copy would share.
 bool tool_snapshot_vm_has_nic(const struct tool_directory *directory);
 

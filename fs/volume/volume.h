@@ -18,6 +18,7 @@
 #include "fs/volume/gate.h"
 
 #include "fs/format/journal_format.h"
+#include "fs/protocol/node_names.h"
 #include "fs/volume/upcalls.h"
 
 struct allocator;
@@ -86,8 +87,9 @@ struct volume {
     struct volume_luns *luns;
     uint32_t lun_count; // behind the first one, that `device` has
     uint64_t lun_ids[FORMAT_FURTHER_LUNS_MAX];
-    uint64_t member_slots;      // of the cluster's view, a bit each; 0: there is none
-    uint32_t lun_epoch;         // geometry.lun_epoch that they are of
+    uint64_t member_slots;              // of the cluster's view, a bit each; 0: there is none
+    char older_member[NODE_NAME_BYTES]; // of that view
+    uint32_t lun_epoch;                 // geometry.lun_epoch that they are of
     bool had_last_lun;          // the last one held something until lately: lanes may read from it
     bool may_borrow;            // fs/admin/volume_features.h
     bool may_share_maps;        // likewise

@@ -38,6 +38,7 @@ enum order {
     ORDER_BUTTON = 'b',     // press the power button
     ORDER_GENERATION = 'n', // tell the guest that it has been here before
     ORDER_ANSWER = 'h',     // with REPORT_ALIVE, from the thread that serves the guest's devices
+    // The supervisor counts these two in `number`.
     ORDER_PAUSE = 'p',
     ORDER_RESUME = 'r',
     ORDER_EXPECT_LOSS = 'x', // `number` 1: no REPORT_DISK_GONE until it comes with 0
@@ -63,7 +64,8 @@ enum order {
 };
 
 enum report {
-    // Each comes once its state is there.
+    // Each comes once its state is there. `number` is that of the latest pause or resume that it
+    // obeys, or 0. During a move, several such orders may get one report.
     REPORT_RUNS = 'R',
     REPORT_PAUSED = 'P',
     REPORT_ALIVE = 'H',
@@ -182,13 +184,12 @@ struct engine {
     // ORDER_PLUG for a card. The files stay the caller's too. False: the process does not listen.
     bool (*plug_card)(const struct life *life, unsigned slot, const struct card_options *card,
                       const struct card_files *files);
-    // The next report, also after the process has ended. False: there is none.
+    // The next report, also after the process has ended, when it may wait. False: there is none. A
+    // second thread may call this while the process is not reaped, and may order a pause, a resume
+    // or the power button.
     bool (*hear)(const struct life *life, struct message *report);
-    // The latest REPORT_RUNS or REPORT_PAUSED that is yet to be heard, or 0. A second thread may
-    // call this, and may order a pause, a resume or the power button.
-    uint8_t (*peek_state)(const struct life *life);
     // Of what waitpid has said, and after the last report: 0 the guest has switched itself off,
-    // LIFE_RESET, else it went wrong. A second thread may ask earlier, and may then get a failure.
+    // LIFE_RESET, else it went wrong. Either thread may ask once the channel has hung up.
     int (*status)(const struct life *life, int waited);
     // Whether this guest runs without KVM. Only if the engine `emulates`.
     bool (*is_emulated)(const struct life *life);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/path_beneath.h"
 
 bool failure(struct text *why, int code, const char *format, ...)
 {
@@ -21,6 +22,12 @@ bool failure(struct text *why, int code, const char *format, ...)
 bool failure_or(struct text *why, int fallback)
 {
     text_set_code(why, fallback);
+    return false;
+}
+
+bool failure_of_errno(struct text *why, const char *subject)
+{
+    text_fail(why, code_of_errno(errno), "%s: %s", subject, path_beneath_error_text(-errno));
     return false;
 }
 

@@ -12,5 +12,7 @@ bool failure(struct text *why, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 // Keeps the sentence, and gives it `fallback` unless it has a code. Returns false.
 bool failure_or(struct text *why, int fallback);
+// Adds "SUBJECT: " and what errno means, also for base/host/path_beneath.h. Returns false.
+bool failure_of_errno(struct text *why, const char *subject);
 // For work that continues: tells the failure as a REMARK_CAUSE, and empties `why`.
 void failure_remark(struct text *why, int fallback, const struct remarks *remarks);

@@ -44,7 +44,7 @@ struct control_socket {
     char path[PATH_MAX];
     int listener;
     struct event *comes;
-    uint64_t last_number, resume_count;
+    uint64_t last_number;
     const struct client *caller;
     struct client clients[CONTROL_SOCKET_CLIENTS_MAX];
 };
@@ -89,19 +89,13 @@ static void refuse(struct client *client, const struct qmp_request *request, int
     tell(client, qmp_error(class, code_of_number((uint64_t)-error, fallback), why, request->id));
 }
 
-// Another thread may have resumed the clients while `handle` decided that this one must wait.
 static int handle(struct client *client, const struct qmp_request *request,
                   struct json_object **result, const char **why)
 {
     struct control_socket *control = client->control;
-    uint64_t resume_count;
-    int status;
     client->awaited = HANDLED;
-    do {
-        resume_count = control->resume_count;
-        control->caller = client;
-        status = control->config.handle(control->config.context, request, result, why);
-    } while (status == CONTROL_SOCKET_LATER && resume_count != control->resume_count);
+    control->caller = client;
+    int status = control->config.handle(control->config.context, request, result, why);
     if (status != CONTROL_SOCKET_QUEUED)
         client->queued_ms = 0;
     else if (client->queued_ms == 0)
@@ -247,6 +241,7 @@ static bool is_abandoned(const struct client *client)
 
 static void offer(struct control_socket *control, int awaited)
 {
+    side_loop_enter(control->config.loop);
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
         struct client *client = &control->clients[i];
         if (client->descriptor < 0 || client->awaited != awaited)
@@ -255,21 +250,17 @@ static void offer(struct control_socket *control, int awaited)
         client->is_over |= is_abandoned(client);
         go_on(client);
     }
+    side_loop_leave(control->config.loop);
 }
 
 void control_socket_resume(struct control_socket *control)
 {
-    side_loop_enter(control->config.loop);
-    control->resume_count++;
     offer(control, CONTROL_SOCKET_LATER);
-    side_loop_leave(control->config.loop);
 }
 
 void control_socket_offer_queued(struct control_socket *control)
 {
-    side_loop_enter(control->config.loop);
     offer(control, CONTROL_SOCKET_QUEUED);
-    side_loop_leave(control->config.loop);
 }
 
 uint64_t control_socket_get_waited_ms(const struct control_socket *control)

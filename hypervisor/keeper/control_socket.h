@@ -29,7 +29,8 @@ struct control_socket_config {
     // The connection of that client (control_socket_get_caller) has ended. May be NULL.
     void (*hear_leave)(void *context, uint64_t client);
     // NULL, or the owner of `base`. The functions that tell or resume clients are then for any
-    // thread. They may call `handle`, which may leave that loop while it works.
+    // thread. They may call `handle`, which may leave that loop while it works, but then
+    // must not wait for what another thread answers or resumes.
     struct side_loop *loop;
 };
 

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/keeper/keeper.h"
 
-#include <errno.h>
 #include <event2/event.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -14,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
@@ -23,7 +23,6 @@
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/link/moving/arrival.h"
-#include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/files/vm_generation.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
@@ -31,19 +30,26 @@
 #include "hypervisor/vm/status/run_folder.h"
 #include "hypervisor/vm/trash/trash.h"
 
-static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
+// A killed process runs no more, but it exits only when its requests on the direct path are
+// answered. Ending its exports fails them. A next life keeps the exports, so it must wait. After a
+// hang-up the engine kills what is left.
+static void limit_exit(struct keeper *keeper)
 {
-    struct event *event = event_new(keeper->base, file, EV_READ | EV_PERSIST, call, keeper);
-    CHECK(event != NULL && event_add(event, NULL) == 0);
-    return event;
+    enum keeper_end end = keeper_get_core(keeper).end;
+    bool is_killed = end != END_NONE ? keeper_end_is_final(end) : keeper->shell.has_hung_up;
+    if (!is_killed || keeper->life.process <= 0 || ++keeper->exit_s <= ENGINE_KILLED_PATIENCE_S ||
+        !engine_is_direct(&keeper->life) || keeper_move_is_receiving(&keeper->move))
+        return;
+    vm_log("the VM process is killed, and still waits for a disk");
+    keeper_shell_forget_process(keeper);
 }
 
 static void tick(int none, short what, void *context)
 {
     struct keeper *keeper = context;
     (void)none, (void)what;
-    bool has_duties = keeper->ejecting != 0 || keeper->released != 0 ||
-                      keeper->description.is_due || keeper->description.has_waiters;
+    bool has_duties = keeper->ejecting != 0 || keeper->released != 0 || keeper->description.is_due;
+    limit_exit(keeper);
     keeper_lock_tick(keeper);
     if (keeper->has_stale_settings && keeper_description_is_ours(keeper))
         keeper_settings_catch_up(keeper);
@@ -53,18 +59,16 @@ static void tick(int none, short what, void *context)
     if (disk_exports_has_leftovers(&keeper->exports) && keeper_description_is_ours(keeper))
         disk_exports_end_leftovers(&keeper->exports);
     keeper_cdrom_tick(keeper);
-    keeper_deputy_tick(keeper);
+    keeper_shell_tick(keeper);
     keeper->is_quiet = keeper_pulse_tick(keeper) && !has_duties;
 }
 
-// The deputy may have answered `quit` before it knew of this VM process. To publish after each tick
-// would double the CPU time of an idle supervisor.
+// To publish after each tick would double the CPU time of an idle supervisor.
 void keeper_take_turn(struct keeper *keeper)
 {
     if (!keeper->is_quiet)
-        keeper_deputy_publish(keeper);
+        keeper_publish(keeper);
     keeper->is_quiet = false;
-    keeper_deputy_catch_up(keeper);
     event_base_loop(keeper->base, EVLOOP_ONCE);
     keeper->is_quiet &= event_base_get_max_events(keeper->base, EVENT_BASE_COUNT_ACTIVE, true) == 1;
 }
@@ -72,6 +76,7 @@ void keeper_take_turn(struct keeper *keeper)
 // --- signals -------------------------------------------------------------------------------------
 
 // SIGPIPE is taken and dropped: the VM must not end because a library writes to a closed socket.
+// SIGTERM is for the control thread.
 static int take_signals(void)
 {
     sigset_t ours;
@@ -80,55 +85,26 @@ static int take_signals(void)
     sigaddset(&ours, SIGCHLD);
     sigaddset(&ours, SIGTERM);
     CHECK(sigprocmask(SIG_BLOCK, &ours, NULL) == 0);
-    int signals = signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
-    CHECK(signals >= 0);
-    return signals;
+    sigdelset(&ours, SIGTERM);
+    return signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-// A killed process runs no more, but it exits only when its requests on the direct path are
-// answered. Ending its exports fails them. A next life keeps the exports, so it must wait.
-static void stop_waiting(int none, short what, void *context)
-{
-    struct keeper *keeper = context;
-    (void)none, (void)what;
-    if ((keeper->is_cut && keeper->begins) || !engine_is_direct(&keeper->life) ||
-        keeper_move_is_receiving(&keeper->move))
-        return;
-    vm_log("the VM process is killed, and still waits for a disk");
-    keeper->life.process = -1;
-    event_base_loopbreak(keeper->base);
-}
-
-static void limit_exit(const struct keeper *keeper)
-{
-    if (keeper->exit_limit != NULL && !evtimer_pending(keeper->exit_limit, NULL))
-        evtimer_add(keeper->exit_limit, &(struct timeval){.tv_sec = ENGINE_KILLED_PATIENCE_S});
-}
-
-void keeper_cut(struct keeper *keeper)
-{
-    keeper->is_cut = true;
-    if (keeper->life.process > 0)
-        kill(keeper->life.process, SIGKILL);
-    limit_exit(keeper);
-}
-
+// The control thread must not signal an ID that has gone to another process.
 static void reap(struct keeper *keeper)
 {
-    int waited;
-    if (keeper->life.process <= 0 ||
-        waitpid(keeper->life.process, &waited, WNOHANG) != keeper->life.process)
+    pid_t process = keeper->life.process;
+    if (process <= 0 || keeper_life_is_alive(keeper))
         return;
-    keeper->waited = waited;
-    if (WIFSIGNALED(waited) && !keeper->is_cut)
-        vm_log("the VM process was killed by a signal: %s", strsignal(WTERMSIG(waited)));
-    keeper->life.process = -1;
-    event_base_loopbreak(keeper->base);
+    keeper_shell_forget_process(keeper);
+    CHECK(waitpid(process, &keeper->waited, WNOHANG) == process);
+    enum keeper_end end = keeper_get_core(keeper).end;
+    if (WIFSIGNALED(keeper->waited) && (end == END_NONE || end == END_DIED))
+        vm_log("the VM process was killed by a signal: %s", strsignal(WTERMSIG(keeper->waited)));
 }
 
 void keeper_hear_received(struct keeper *keeper)
 {
-    CHECK(event_add(keeper->reports, NULL) == 0);
+    keeper_shell_listen(keeper);
     reap(keeper);
     control_socket_resume(keeper->control);
 }
@@ -140,9 +116,6 @@ static void on_signal(int signals, short what, void *context)
     (void)what;
     if (read(signals, &signal, sizeof(signal)) != sizeof(signal))
         return;
-    keeper_deputy_catch_up(keeper);
-    if (signal.ssi_signo == SIGTERM)
-        keeper_outcome_crash(keeper, RUN_CRASHED, "its supervisor was terminated");
     // The receiver writes to that process by its ID, which must not go to another one.
     if (!keeper_move_is_receiving(&keeper->move))
         reap(keeper);
@@ -168,12 +141,6 @@ bool keeper_life_is_alive(const struct keeper *keeper)
             end.si_pid == 0);
 }
 
-bool keeper_has_next_life(const struct keeper *keeper)
-{
-    return !keeper->deputy.has_quit &&
-           (keeper->is_cut ? keeper->begins : keeper->status == LIFE_RESET);
-}
-
 bool keeper_is_standby(const struct keeper *keeper)
 {
     return keeper->move.arrival != NULL && keeper->move.arrival->is_standby;
@@ -188,28 +155,11 @@ void keeper_tell_started(struct keeper *keeper)
     keeper->started = -1;
 }
 
-// What happens to the guest then.
-static void announce_action(const struct keeper *keeper, const char *event, const char *action)
-{
-    struct json_object *data = json_object_new_object();
-    json_add_text(data, "action", action);
-    control_socket_announce(keeper->control, event, data);
-}
-
-// What the guest asks its disk for waits in any case; whether the guest does is the machine's
-// policy.
 static void on_disk_gone(struct keeper *keeper)
 {
-    static const char *const actions[] = {
-        [VM_LOSS_PAUSE] = "stop", [VM_LOSS_RUN] = "report", [VM_LOSS_STOP] = "quit"};
-    enum vm_loss policy = keeper->vm->on_disk_loss;
-    announce_action(keeper, "BLOCK_IO_ERROR", actions[policy]);
     keeper_move_hear_trouble(keeper);
     keeper_primary_hear_trouble(keeper);
-    if (policy == VM_LOSS_PAUSE && !keeper->is_stopped)
-        keeper->is_held = keeper_order(keeper, ORDER_PAUSE, 0);
-    if (policy == VM_LOSS_STOP)
-        keeper_outcome_crash(keeper, RUN_CRASHED, "it lost a disk");
+    keeper_tell(keeper, ON_DISK_GONE, keeper->vm->on_disk_loss);
     // Its volume may be full. A guest can be faster than the service, and a host may have none.
     trash_tend_detached();
 }
@@ -217,109 +167,86 @@ static void on_disk_gone(struct keeper *keeper)
 static void on_disks_back(struct keeper *keeper)
 {
     keeper_lock_check(keeper);
-    if (keeper->is_held) {
-        keeper_hold_hear_running(keeper);
-        keeper_order(keeper, ORDER_RESUME, 0);
-    }
-    keeper->is_held = false;
+    keeper_tell(keeper, ON_DISKS_BACK, 0);
 }
 
-static void take_state(struct keeper *keeper, uint8_t report)
+static void on_state(struct keeper *keeper, bool is_first)
 {
-    enum keeper_state before = keeper->state;
-    bool has_booted = before == KEEPER_STARTS && keeper->move.arrival == NULL;
+    bool has_booted = is_first && keeper->move.arrival == NULL;
     if (has_booted)
         keeper_limits_begin(keeper);
-    keeper->state = report == REPORT_PAUSED ? KEEPER_PAUSED : KEEPER_RUNS;
-    if (before == KEEPER_STARTS)
-        keeper->is_stopped |= report == REPORT_PAUSED;
-    keeper_deputy_publish(keeper);
+    keeper_publish(keeper);
     if (has_booted)
         keeper_pending_confirm(keeper);
     keeper_move_hear_state(keeper);
-    if (keeper->move.arrival == NULL)
-        keeper_outcome_begin(keeper);
-    if (before == KEEPER_STARTS && !has_booted) // not before, or it would slow the migration down
+    if (keeper->move.arrival == NULL && !keeper->is_recorded)
+        run_record_begin(keeper->vm, &keeper->runner);
+    keeper->is_recorded |= keeper->move.arrival == NULL;
+    if (is_first && !has_booted) // not before, or it would slow the migration down
         keeper_limits_begin(keeper);
     keeper_tell_started(keeper);
-    if (before != keeper->state && before != KEEPER_STARTS)
-        control_socket_announce(keeper->control, report == REPORT_PAUSED ? "STOP" : "RESUME", NULL);
-    control_socket_settle(keeper->control, report);
-    if (before == KEEPER_STARTS) // what has waited since the life before
-        control_socket_resume(keeper->control);
 }
 
-// A guest that writes a crash dump is left to finish it.
-static void on_panic(struct keeper *keeper, bool is_dumping)
+static void on_panic(const struct keeper *keeper, bool ends, bool is_dumping)
 {
-    bool ends = keeper->outcome.panic_ends && !is_dumping;
-    announce_action(keeper, "GUEST_PANICKED", ends ? "poweroff" : "run");
     vm_event(keeper->vm->directory, keeper->vm->id, EVENT_ERROR, "vm.panic",
              "had a guest kernel panic%s",
              ends         ? " and is powered off"
              : is_dumping ? " and writes a crash dump"
                           : "");
-    if (ends)
-        keeper_outcome_crash(keeper, RUN_PANICKED, "the guest's kernel panicked");
 }
 
-static void on_watchdog(struct keeper *keeper)
+static void on_report(struct keeper *keeper, const struct message *report)
 {
-    announce_action(keeper, "WATCHDOG", keeper->outcome.watchdog_ends ? "poweroff" : "reset");
-    vm_event(keeper->vm->directory, keeper->vm->id, EVENT_ERROR, "vm.watchdog",
-             "is %s: its watchdog expired",
-             keeper->outcome.watchdog_ends ? "powered off" : "reset");
-    if (keeper->outcome.watchdog_ends)
-        keeper_outcome_crash(keeper, RUN_WATCHDOG, "the guest's watchdog expired");
-}
-
-// The first port is that of the guest agent.
-static void hear_port(struct keeper *keeper, const struct message *report)
-{
-    if (report->index == 0)
+    if (report->what == REPORT_RUNS || report->what == REPORT_PAUSED)
+        on_state(keeper, report->index != 0);
+    else if (report->what == REPORT_PANICKED)
+        on_panic(keeper, report->index != 0, report->number != 0);
+    else if (report->what == REPORT_ALIVE)
+        keeper_pulse_hear(keeper);
+    else if (report->what == REPORT_PORT && report->index == 0) // that of the guest agent
         keeper->freeze.lacks_agent = report->number == 0;
+    else if (report->what == REPORT_WATCHDOG)
+        vm_event(keeper->vm->directory, keeper->vm->id, EVENT_ERROR, "vm.watchdog",
+                 "is %s: its watchdog expired", report->index != 0 ? "powered off" : "reset");
+    else if (report->what == REPORT_MEMORY && report->index < VIRTIO_MEM_KINDS)
+        keeper->memory[report->index] = report->number;
+    else if (report->what == REPORT_VCPUS)
+        keeper_vcpus_hear(keeper, report->number);
+    else if (report->what == REPORT_NVRAM)
+        keeper_nvram_hear_change(keeper);
+    else if (report->what == REPORT_CLOCK)
+        keeper_clock_hear(keeper);
+    else if (report->what == REPORT_TPM_LOST)
+        keeper_tpm_hear_loss(keeper);
+    else if (report->what == REPORT_DISK_GONE)
+        on_disk_gone(keeper);
+    else if (report->what == REPORT_FULL && report->index < MACHINE_SLOTS_END)
+        keeper->is_slot_full[report->index] = report->number != 0;
+    else if (report->what == REPORT_DISKS_BACK)
+        on_disks_back(keeper);
+    else if (!keeper_cdrom_hear(keeper, report))
+        keeper_devices_hear(keeper, report->what, report->index);
 }
 
-static void on_report(int channel, short what, void *context)
+// False: there was none.
+static bool take_reports(struct keeper *keeper)
+{
+    struct keeper_reports reports;
+    keeper_shell_take_reports(keeper, &reports);
+    for (unsigned i = 0; i < reports.count; i++)
+        on_report(keeper, &reports.each[i]);
+    return reports.count > 0;
+}
+
+static void on_bell(int bell, short what, void *context)
 {
     struct keeper *keeper = context;
-    struct message report;
+    eventfd_t count;
     (void)what;
-    keeper_deputy_catch_up(keeper);
-    if (poll(&(struct pollfd){channel, POLLRDHUP, 0}, 1, 0) > 0) // the engine kills what is left
-        limit_exit(keeper);
-    while (keeper->life.engine->hear(&keeper->life, &report)) {
-        keeper_deputy_catch_up(keeper);
-        if (report.what == REPORT_PANICKED)
-            on_panic(keeper, report.number != 0);
-        else if (report.what == REPORT_ALIVE)
-            keeper_pulse_hear(keeper);
-        else if (report.what == REPORT_PORT)
-            hear_port(keeper, &report);
-        else if (report.what == REPORT_WATCHDOG)
-            on_watchdog(keeper);
-        else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)
-            keeper->memory[report.index] = report.number;
-        else if (report.what == REPORT_VCPUS)
-            keeper_vcpus_hear(keeper, report.number);
-        else if (report.what == REPORT_NVRAM)
-            keeper_nvram_hear_change(keeper);
-        else if (report.what == REPORT_CLOCK)
-            keeper_clock_hear(keeper);
-        else if (report.what == REPORT_TPM_LOST)
-            keeper_tpm_hear_loss(keeper);
-        else if (report.what == REPORT_DISK_GONE)
-            on_disk_gone(keeper);
-        else if (report.what == REPORT_FULL && report.index < MACHINE_SLOTS_END)
-            keeper->is_slot_full[report.index] = report.number != 0;
-        else if (report.what == REPORT_DISKS_BACK)
-            on_disks_back(keeper);
-        else if (report.what == REPORT_PLUGGED || report.what == REPORT_REFUSED ||
-                 report.what == REPORT_NO_ADDRESSES || report.what == REPORT_LEFT)
-            keeper_devices_hear(keeper, report.what, report.index);
-        else if (!keeper_cdrom_hear(keeper, &report))
-            take_state(keeper, report.what);
-    }
+    eventfd_read(bell, &count);
+    take_reports(keeper);
+    keeper_shell_take_commands(keeper);
 }
 
 // A migration and the restore of a saved VM continue the one history that the guest has.
@@ -344,45 +271,35 @@ static void live(struct keeper *keeper)
                                      {keeper_hold_lend_lock(keeper), keeper->vm->here},
                                      true,
                                      keeper->move.arrival};
-    keeper->state = KEEPER_STARTS;
-    keeper->is_stopped = keeper->is_held = false;
-    keeper->is_cut = keeper->begins = keeper->is_quiet = false;
+    keeper->is_quiet = false;
     keeper->waited = W_EXITCODE(EXIT_FAILURE, 0);
-    keeper->vcpus_before = 0;
+    keeper->vcpus_before = keeper->exit_s = 0;
     memset(keeper->memory, 0, sizeof(keeper->memory));
     memset(keeper->is_slot_full, 0, sizeof(keeper->is_slot_full));
     keeper_pulse_hear(keeper);
-    keeper_deputy_publish(keeper);
+    keeper_publish(keeper);
     find_generation(keeper);
     keeper_devices_begin(keeper);
     keeper_freeze_begin_life(keeper);
     keeper_nvram_hear_change(keeper);
     keeper_clock_begin(keeper);
     keeper_tpm_renew(keeper);
-    keeper->exit_limit = evtimer_new(keeper->base, stop_waiting, keeper);
-    CHECK(keeper->exit_limit != NULL);
     engine_begin(engine_of(machine), &keeper->life, machine, &files);
     machine->arrives = NULL; // the next one boots
-    keeper->reports =
-        event_new(keeper->base, keeper->life.channel, EV_READ | EV_PERSIST, on_report, keeper);
-    CHECK(keeper->reports != NULL);
+    keeper_tell(keeper, ON_SPAWNED, keeper->trial.undo != NULL);
     if (keeper_is_standby(keeper))
         keeper_standby_begin(keeper);
     else if (keeper->move.arrival != NULL)
         keeper_move_receive(keeper);
     if (!keeper_move_is_receiving(&keeper->move))
-        CHECK(event_add(keeper->reports, NULL) == 0);
+        keeper_shell_listen(keeper);
     while (keeper->life.process > 0 || keeper_move_is_receiving(&keeper->move))
         keeper_take_turn(keeper);
-    on_report(keeper->life.channel, EV_READ, keeper); // what it said last
-    keeper->status =
-        keeper_outcome_judge(keeper, keeper->life.engine->status(&keeper->life, keeper->waited));
-    keeper->trial.has_failed = keeper->trial.undo != NULL && !keeper->is_cut;
-    if (keeper->trial.has_failed)
-        keeper->status = LIFE_RESET;
-    keeper->is_over = !keeper_has_next_life(keeper);
-    keeper_deputy_publish(keeper);
-    event_free(keeper->reports);
+    while (take_reports(keeper)) // what it said last
+        continue;
+    keeper_tell(keeper, ON_EXITED,
+                (uint64_t)keeper->life.engine->status(&keeper->life, keeper->waited));
+    keeper_publish(keeper);
     keeper_freeze_end_life(keeper);
     keeper_hold_end(keeper);
     keeper_primary_end(keeper);
@@ -392,44 +309,50 @@ static void live(struct keeper *keeper)
     keeper_move_end(keeper);
     keeper_devices_end(keeper);
     keeper_tpm_end(keeper);
-    event_free(keeper->exit_limit);
-    keeper->exit_limit = NULL;
     engine_end(&keeper->life, keeper->vm);
 }
 
-// True: another one follows.
-static bool tell_end(struct keeper *keeper)
+// A panic and a watchdog have their own events, and so has a command that stops the VM. This
+// does not wait for the volume, whose loss may be the cause.
+static void post_end(const struct keeper *keeper)
 {
-    keeper_deputy_catch_up(keeper);
-    bool begins = keeper_has_next_life(keeper);
-    const char *why = keeper->move.has_left      ? "host-moved"
-                      : keeper->trial.has_failed ? "host-error"
-                      : begins && keeper->is_cut ? "host-qmp-system-reset"
-                      : begins                   ? "guest-reset"
-                      : keeper->is_cut           ? "host-qmp-quit"
-                      : keeper->status == 0      ? "guest-shutdown"
-                                                 : "host-error";
+    const struct keeper_core core = keeper_get_core(keeper);
+    const struct keeper_verdict verdict = keeper_core_judge(&core, clock_now_ms(CLOCK_MONOTONIC));
+    const struct vm *vm = keeper->vm;
+    if (keeper->is_recorded && verdict.end == RUN_CRASHED)
+        vm_event(vm->directory, vm->id, EVENT_ERROR, "vm.crash", "crashed: %s", verdict.reason);
+    else if (keeper->is_recorded && core.end == END_GUEST_SHUTDOWN)
+        vm_event(vm->directory, vm->id, EVENT_INFO, "vm.poweroff", "was powered off by its guest");
+}
+
+// After a live migration the record is the destination's. If that has died, the run stays open.
+static void record_end(struct keeper *keeper)
+{
+    const struct keeper_core core = keeper_get_core(keeper);
+    const struct keeper_verdict verdict = keeper_core_judge(&core, clock_now_ms(CLOCK_MONOTONIC));
+    if (keeper->is_recorded && (core.end != END_LEFT || vm_is_saved(keeper->vm)))
+        run_record_end(keeper->vm, &keeper->runner, verdict.end, verdict.by, verdict.reason);
+}
+
+static enum keeper_end tell_end(struct keeper *keeper)
+{
+    enum keeper_end end = keeper_tell(keeper, ON_COLLECTED, 0).ended;
+    bool begins = !keeper_end_is_final(end);
     struct json_object *data = json_object_new_object();
     if (keeper->started < 0) // else whoever starts it is shown the log
-        vm_log("the VM %s: %s", begins ? "was reset" : "stopped on this host", why);
-    json_add_flag(data, "guest", strncmp(why, "guest", 5) == 0);
-    json_add_text(data, "reason", why);
+        vm_log("the VM %s: %s", begins ? "was reset" : "stopped on this host",
+               keeper_end_to_text(end));
+    json_add_flag(data, "guest", end == END_GUEST_RESET || end == END_GUEST_SHUTDOWN);
+    json_add_text(data, "reason", keeper_end_to_text(end));
     if (!begins)
-        keeper_outcome_post(keeper);
+        post_end(keeper);
     control_socket_fail(keeper->control, 0, begins ? CODE_CANCELLED : CODE_VM_OFF,
                         "the VM has stopped");
     control_socket_announce(keeper->control, begins ? "RESET" : "SHUTDOWN", data);
-    return begins;
+    return end;
 }
 
 // --- all of them ---------------------------------------------------------------------------------
-
-static bool report_socket(const char *path, int error)
-{
-    if (error != 0)
-        vm_log("%s: %s", path, strerror(-error));
-    return error == 0;
-}
 
 // A machine that arrives has its disks later, and `running` names its source until then.
 static bool prepare(struct keeper *keeper, struct text *why)
@@ -472,11 +395,10 @@ static bool prepare_with_changes(struct keeper *keeper, struct text *why)
 }
 
 // Between two lives. False: there is no next one.
-static bool renew(struct keeper *keeper)
+static bool renew(struct keeper *keeper, bool has_failed)
 {
-    bool has_failed = keeper->trial.has_failed;
     TEXT(why, PATH_MAX + 500);
-    keeper_deputy_publish(keeper); // what follows may wait for the volume
+    keeper_publish(keeper); // what follows may wait for the volume
     if (!has_failed && !keeper_pending_is_due(keeper))
         return true;
     unprepare(keeper);
@@ -485,14 +407,13 @@ static bool renew(struct keeper *keeper)
     if (has_failed ? prepare(keeper, &why) : prepare_with_changes(keeper, &why))
         return keeper_has_next_life(keeper);
     vm_log_failure(&why);
-    keeper->status = EXIT_FAILURE;
-    keeper_outcome_crash(keeper, RUN_CRASHED, "it could not boot again");
+    keeper_cut(keeper, END_CANNOT_BOOT);
     return false;
 }
 
 static bool is_still_wanted(const struct keeper *keeper, struct text *why)
 {
-    bool has_quit = keeper->deputy.has_quit;
+    bool has_quit = keeper_is_ending(keeper);
     if (has_quit)
         text_fail(why, CODE_CANCELLED, "the VM was powered off while it was starting");
     return !has_quit;
@@ -506,22 +427,23 @@ static void keep(struct keeper *keeper)
     else
         vm_find_runner(keeper->vm, &keeper->runner);
     keeper->vm->runner = &keeper->runner;
-    keeper_deputy_meet_nodes(keeper);
-    struct event *ticks = event_new(keeper->base, -1, EV_PERSIST, tick, keeper);
-    CHECK(ticks != NULL && event_add(ticks, &(struct timeval){.tv_sec = 1}) == 0);
+    keeper_shell_meet_nodes(keeper);
+    struct event *ticks = NULL;
+    keeper_start_timer(keeper, &ticks, 1000, tick);
     if (prepare_with_changes(keeper, &why) && is_still_wanted(keeper, &why)) {
         live(keeper);
-        while (tell_end(keeper)) {
-            if (keeper_exports_await(keeper) && renew(keeper))
+        for (enum keeper_end end = tell_end(keeper); !keeper_end_is_final(end);
+             end = tell_end(keeper)) {
+            if (keeper_exports_await(keeper) && renew(keeper, end == END_TRIAL_FAILED))
                 live(keeper);
         }
     } else {
         vm_log_failure(&why);
         keeper_move_refuse(keeper, &why);
+        keeper_cut(keeper, END_CANNOT_BOOT);
+        keeper_tell(keeper, ON_COLLECTED, 0);
     }
-    keeper->is_over = true;
-    keeper_deputy_publish(keeper);
-    event_free(ticks);
+    keeper_stop_timer(&ticks);
     keeper_description_end(keeper);
     keeper_lock_end(keeper);
     keeper_tpm_end(keeper);
@@ -530,17 +452,8 @@ static void keep(struct keeper *keeper)
     cpu_limit_end(&keeper->cpu_limit);
     if (!keeper->primary.fails_over)
         disk_exports_end(&keeper->exports);
-    keeper_outcome_end(keeper);
+    record_end(keeper);
     keeper_cdrom_end(keeper);
-}
-
-static int open_console(struct keeper *keeper, const char *path)
-{
-    struct side_loop *loop = keeper->deputy.loop;
-    side_loop_enter(loop);
-    int error = console_line_open(&keeper->line, side_loop_get_base(loop), path);
-    side_loop_leave(loop);
-    return error;
 }
 
 _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started,
@@ -555,7 +468,6 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started,
                              .move = {.arrival = arrival},
                              .lock = {.daemons = mount_health_stamp()},
                              .primary = {.since_s = time(NULL)},
-                             .status = EXIT_FAILURE,
                              .guest_patience_s = KEEPER_GUEST_PATIENCE_S};
     CHECK(keeper.base != NULL);
     vm_run_path(vm, "console", console);
@@ -563,18 +475,18 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started,
     vm_run_path(vm, "agent", agent);
     vm->machine.name = vm->name;
     vm->machine.ports[0] = (struct virtio_console_options){KEEPER_AGENT_PORT, agent};
-    watch(&keeper, take_signals(), on_signal);
-    bool has_control = report_socket(control, keeper_deputy_begin(&keeper, control));
-    bool has_console = has_control && report_socket(console, open_console(&keeper, console));
+    keeper_watch(&keeper, keeper.base, take_signals(), on_signal);
+    bool has_console = keeper_shell_begin(&keeper, control, console);
+    keeper_watch(&keeper, keeper.base, keeper.shell.bell, on_bell);
     if (has_console && keeper_screen_open(&keeper))
         keep(&keeper);
     keeper_screen_close(&keeper);
-    keeper_deputy_end(&keeper);
+    keeper_shell_end(&keeper);
     if (has_console)
         console_line_close(&keeper.line, console);
     unlink(agent);
     unlinkat(vm->here, VM_RUN_LINK, 0);
     unlinkat(vm->here, VM_RUN_STATUS, 0);
     run_folder_remove_links(vm);
-    exit(keeper.status);
+    exit(keeper.shell.core.end == END_GUEST_SHUTDOWN ? EXIT_SUCCESS : EXIT_FAILURE);
 }

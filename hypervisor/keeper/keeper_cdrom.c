@@ -190,7 +190,7 @@ static void end_boot(struct keeper *keeper, unsigned number)
     keeper->cdrom.trays[number] = 0;
     if (is_changing)
         finish_change(keeper);
-    if (!is_ejected || keeper->vm->machine.cdroms[number].file == NULL || keeper->move.has_left ||
+    if (!is_ejected || keeper->vm->machine.cdroms[number].file == NULL || keeper_has_left(keeper) ||
         keeper_move_is_under_way(&keeper->move))
         return;
     if (!free_other_socket(keeper, number, &why) || !record(keeper, number, NULL, &why)) {
@@ -239,7 +239,7 @@ static int find_hindrance(const struct keeper *keeper, unsigned number,
     if (force != NULL && !json_object_is_type(force, json_type_boolean))
         return -CODE_REQUEST;
     *why = "the VM is still starting or changing its CD; try again shortly";
-    if (keeper->state == KEEPER_STARTS || keeper->cdrom.is_changing)
+    if (keeper_get_core(keeper).guest == GUEST_STARTING || keeper->cdrom.is_changing)
         return -CODE_BUSY;
     if (keeper->cdrom.trays[number] != TRAY_LOCKED || json_object_get_boolean(force))
         return 0;
@@ -252,9 +252,7 @@ static int find_hindrance(const struct keeper *keeper, unsigned number,
 static int change(struct keeper *keeper, unsigned number, const char *file, const char **why)
 {
     const struct machine_cdrom *drive = &keeper->vm->machine.cdroms[number];
-    struct text text;
-    text_init(&text, keeper->why, sizeof(keeper->why));
-    *why = keeper->why;
+    struct text text = keeper_answer(keeper, why);
     if (!free_other_socket(keeper, number, &text))
         return -text.code;
     if (file != NULL &&
@@ -311,13 +309,12 @@ static struct json_object *describe(const struct keeper *keeper, unsigned number
     return row;
 }
 
-int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const char **why)
+struct json_object *keeper_cdrom_describe(const struct keeper *keeper)
 {
-    (void)why;
-    *result = json_object_new_array();
+    struct json_object *drives = json_object_new_array();
     for (unsigned number = 0; number < MACHINE_CDROMS_MAX; number++) {
         if (keeper->vm->machine.cdroms[number].is_present)
-            json_object_array_add(*result, describe(keeper, number));
+            json_object_array_add(drives, describe(keeper, number));
     }
-    return 0;
+    return drives;
 }

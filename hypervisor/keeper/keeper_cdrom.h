@@ -34,4 +34,4 @@ void keeper_cdrom_follow(struct keeper *keeper, const char *former_volume);
 // The QMP commands eject, blockdev-change-medium and query-block.
 int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_cdrom_change(struct keeper *keeper, struct json_object *arguments, const char **why);
-int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const char **why);
+struct json_object *keeper_cdrom_describe(const struct keeper *keeper); // the caller's

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/keeper/keeper_clock.h"
 
-#include <event2/event.h>
-
-#include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/files/vm_clock.h"
@@ -25,8 +22,9 @@ static void store(const struct keeper *keeper)
 
 static void on_pause_over(int none, short what, void *context)
 {
-    const struct keeper *keeper = context;
+    struct keeper *keeper = context;
     (void)none, (void)what;
+    keeper_stop_timer(&keeper->clock_pause);
     atomic_store(&keeper->vm->machine.clock->is_reported, false);
     store(keeper);
 }
@@ -44,23 +42,19 @@ void keeper_clock_begin(struct keeper *keeper)
         vm_log("the guest starts with the host's time: %s", why.bytes);
     atomic_store(&machine->clock->offset, machine_clock_zone(&machine->hardware) + offset);
     atomic_store(&machine->clock->is_reported, false);
-    keeper->clock_pause = evtimer_new(keeper->base, on_pause_over, keeper);
-    CHECK(keeper->clock_pause != NULL);
 }
 
 void keeper_clock_hear(struct keeper *keeper)
 {
-    if (keeper->clock_pause == NULL || evtimer_pending(keeper->clock_pause, NULL))
+    if (keeper->vm->machine.clock == NULL || keeper->clock_pause != NULL)
         return;
     store(keeper);
-    CHECK(evtimer_add(keeper->clock_pause, &(struct timeval){.tv_sec = 1}) == 0);
+    keeper_start_timer(keeper, &keeper->clock_pause, 1000, on_pause_over);
 }
 
 void keeper_clock_end(struct keeper *keeper)
 {
-    if (keeper->clock_pause == NULL)
-        return;
-    store(keeper);
-    event_free(keeper->clock_pause);
-    keeper->clock_pause = NULL;
+    keeper_stop_timer(&keeper->clock_pause);
+    if (keeper->vm->machine.clock != NULL)
+        store(keeper);
 }

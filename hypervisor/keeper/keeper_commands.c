@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <poll.h>
@@ -7,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -14,44 +16,11 @@
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/side_loop.h"
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/vm/vm_parts.h"
 
-enum { DIRECT_LOOK_MS = 5, DIRECT_PATIENCE_MS = 10000 };
-
-static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
-                       const char **why)
-{
-    *why = "the VM process does not respond";
-    return keeper_order(keeper, order, number) ? 0 : -CODE_VM_SILENT;
-}
-
-static int give(const struct keeper *keeper, enum order order, const char **why)
-{
-    return give_number(keeper, order, 0, why);
-}
-
-static int query_status(struct keeper *keeper, struct json_object **result, const char **why)
-{
-    (void)why;
-    *result = keeper_pulse_describe(keeper);
-    keeper_pulse_add_freeze(keeper, *result);
-    return 0;
-}
-
-// What the host gives it of its memory, the guest's included.
-static int64_t resident_bytes(pid_t process)
-{
-    long long all = 0, resident = 0;
-    TEXT(path, 40);
-    text_add(&path, "/proc/%d/statm", process);
-    FILE *file = fopen(path.bytes, "re");
-    if (file == NULL || fscanf(file, "%lld %lld", &all, &resident) != 2)
-        resident = 0;
-    if (file != NULL)
-        fclose(file);
-    return resident * sysconf(_SC_PAGESIZE);
-}
+enum { DIRECT_LOOK_MS = 5, DIRECT_PATIENCE_MS = 10000, LATE_USAGE_MS = 5000 };
 
 static struct json_object *count_disks(const struct keeper *keeper)
 {
@@ -63,25 +32,34 @@ static struct json_object *count_disks(const struct keeper *keeper)
     return disk_exports_count(&keeper->exports, is_full);
 }
 
-int keeper_add_usage(pid_t process, struct json_object *result, const char **why)
+// The resident memory is what the host gives the VM process, the guest's included.
+static int add_usage(const struct keeper *keeper, struct json_object *result, const char **why)
 {
+    pid_t process = keeper->shell.process;
+    char sizes[200] = "";
+    long long all, resident;
     clockid_t clock;
+    TEXT(path, 40);
+    text_add(&path, "/proc/%d/statm", process);
+    CLEANUP_CLOSE int file = open(path.bytes, O_RDONLY | O_CLOEXEC);
+    bool is_read = file >= 0 && read(file, sizes, sizeof(sizes) - 1) > 0;
     *why = "the VM process has exited";
     if (process <= 0 || clock_getcpuclockid(process, &clock) != 0)
         return -CODE_VM_OFF;
+    *why = "cannot read the memory use of the VM process";
+    if (!is_read || sscanf(sizes, "%lld %lld", &all, &resident) != 2)
+        return -CODE_HOST_RESOURCES;
     json_add_number(result, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
     json_add_number(result, "cpu_ns", clock_now_ns(clock));
-    json_add_signed(result, "memory_bytes", resident_bytes(process));
+    json_add_signed(result, "memory_bytes", resident * sysconf(_SC_PAGESIZE));
     return 0;
 }
 
 static int query_usage(struct keeper *keeper, struct json_object **result, const char **why)
 {
-    query_status(keeper, result, why);
-    int error = keeper_add_usage(keeper->life.process, *result, why);
-    if (error == 0)
-        json_object_object_add(*result, "disks", count_disks(keeper));
-    return error;
+    keeper_pulse_query(keeper, result, why);
+    json_add_array(*result, "disks");
+    return add_usage(keeper, *result, why);
 }
 
 static struct json_object *describe_resources(const struct keeper *keeper)
@@ -100,101 +78,48 @@ static struct json_object *describe_resources(const struct keeper *keeper)
     return result;
 }
 
+void keeper_publish(struct keeper *keeper)
+{
+    struct keeper_shell *shell = &keeper->shell;
+    struct json_object *answers = json_object_new_object();
+    json_object_object_add(answers, "query-status", keeper_pulse_describe(keeper));
+    json_object_object_add(answers, "query-resources", describe_resources(keeper));
+    json_object_object_add(answers, "query-block", keeper_cdrom_describe(keeper));
+    json_object_object_add(answers, "query-ft", keeper_primary_describe(keeper));
+    pthread_mutex_lock(&shell->lock);
+    json_object_put(shell->answers);
+    shell->answers = answers;
+    vm_run_path(keeper->vm, "", shell->folder);
+    pthread_mutex_unlock(&shell->lock);
+    shell->process = keeper->life.process;
+    shell->awake_ms = clock_now_ms(CLOCK_MONOTONIC);
+    keeper_pulse_write(keeper, keeper->pulse.is_due);
+    keeper->pulse.is_due = false;
+}
+
+static int recall(struct keeper *keeper, const char *query, struct json_object **result)
+{
+    pthread_mutex_lock(&keeper->shell.lock);
+    int error =
+        json_object_deep_copy(json_object_object_get(keeper->shell.answers, query), result, NULL);
+    pthread_mutex_unlock(&keeper->shell.lock);
+    return error == 0 ? 0 : -ENOMEM;
+}
+
 // Unlike query-usage it does not ask lunfsd about the disks, so it is cheap and never waits.
 static int query_resources(struct keeper *keeper, struct json_object **result, const char **why)
 {
-    *result = describe_resources(keeper);
-    return keeper_add_usage(keeper->life.process, *result, why);
+    return recall(keeper, "query-resources", result) ?: add_usage(keeper, *result, why);
 }
 
-struct json_object *keeper_describe_queries(struct keeper *keeper)
-{
-    struct json_object *answers = json_object_new_object(), *drives, *tolerance;
-    const char *why;
-    keeper_cdrom_query(keeper, &drives, &why);
-    keeper_primary_query(keeper, &tolerance, &why);
-    json_object_object_add(answers, "query-status", keeper_pulse_describe(keeper));
-    json_object_object_add(answers, "query-resources", describe_resources(keeper));
-    json_object_object_add(answers, "query-block", drives);
-    json_object_object_add(answers, "query-ft", tolerance);
-    return answers;
-}
-
-// What the VM process was last told. `state` follows when it has obeyed.
-static bool is_ordered_to_pause(const struct keeper *keeper)
-{
-    return keeper->is_stopped || keeper->is_held || keeper_hold_stops_vcpus(&keeper->hold);
-}
-
-// A pause that a command has asked for is not ours to end.
-void keeper_note_pause(struct keeper *keeper, bool is_paused)
-{
-    if (!is_paused)
-        keeper_hold_hear_running(keeper);
-    keeper->is_held = false;
-    keeper->is_stopped = is_paused;
-}
-
+// A pause would silence the guest's agent.
 static int stop(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
-    if (!keeper->is_stopped && keeper_freeze_delays_pause(&keeper->freeze))
+    if (keeper_get_core(keeper).pause != PAUSE_BY_COMMAND &&
+        keeper_freeze_delays_pause(&keeper->freeze))
         return CONTROL_SOCKET_LATER;
-    bool is_done = is_ordered_to_pause(keeper) && keeper->state == KEEPER_PAUSED;
-    keeper_note_pause(keeper, true);
-    if (is_done)
-        return 0;
-    int error = give(keeper, ORDER_PAUSE, why);
-    return error != 0 ? error : REPORT_PAUSED;
-}
-
-static int go_on(struct keeper *keeper, struct json_object **result, const char **why)
-{
-    (void)result;
-    bool is_done = !is_ordered_to_pause(keeper) && keeper->state == KEEPER_RUNS;
-    keeper_note_pause(keeper, false);
-    if (is_done)
-        return 0;
-    int error = give(keeper, ORDER_RESUME, why);
-    return error != 0 ? error : REPORT_RUNS;
-}
-
-bool keeper_reset(struct keeper *keeper)
-{
-    if (keeper->is_cut && !keeper->begins)
-        return false;
-    keeper->begins = true;
-    keeper_cut(keeper);
-    return true;
-}
-
-static int reset(struct keeper *keeper, struct json_object **result, const char **why)
-{
-    (void)result;
-    *why = "the VM is being powered off, or has left this host";
-    return keeper_reset(keeper) ? 0 : -CODE_VM_OFF;
-}
-
-static int give_button(struct keeper *keeper, const char **why)
-{
-    if (keeper->state == KEEPER_PAUSED) {
-        *why = "the VM is paused and cannot shut down; run `lunvm resume` first, or power it off "
-               "with `lunvm stop --force`";
-        return -CODE_VM_PAUSED;
-    }
-    int error = give(keeper, ORDER_BUTTON, why);
-    if (error == 0)
-        control_socket_announce(keeper->control, "POWERDOWN", NULL);
-    return error;
-}
-
-static int press_button(struct keeper *keeper, struct json_object **result, const char **why)
-{
-    (void)result;
-    int error = give_button(keeper, why);
-    if (error == 0)
-        keeper_outcome_request_stop(keeper);
-    return error;
+    return keeper_ask(keeper, ON_PAUSE, 0, why);
 }
 
 // The VM keeps its supervisor, so HA sees no stop, and the reboot outlives the command.
@@ -202,14 +127,43 @@ static int reboot_by_button(struct keeper *keeper, struct json_object *arguments
 {
     struct json_object *given = json_object_object_get(arguments, "timeout_ms");
     int64_t ms = json_object_is_type(given, json_type_int) ? json_object_get_int64(given) : 0;
-    *why = "the VM is being shut down";
-    if (keeper_outcome_is_stopping(keeper))
-        return -CODE_BUSY;
     *why = "expected the argument timeout_ms, a positive number";
-    int error = ms > 0 ? give_button(keeper, why) : -EINVAL;
-    if (error == 0)
-        keeper->outcome.reboots_until_ms = clock_now_ms(CLOCK_MONOTONIC) + (uint64_t)ms;
-    return error;
+    return ms > 0 ? keeper_ask(keeper, ON_REBOOT, (uint64_t)ms, why) : -EINVAL;
+}
+
+// Says who sends the next command that stops or saves the VM. Otherwise that is a user's.
+static int set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *reason = json_text_or(arguments, "reason", NULL);
+    enum run_actor by = run_actor_parse(json_text_or(arguments, "by", NULL));
+    *why = "expected the arguments by (ha or host) and reason";
+    if ((by != RUN_BY_HA && by != RUN_BY_HOST) || reason == NULL)
+        return -EINVAL;
+    keeper_step(keeper,
+                (struct keeper_event){.kind = ON_STOP_CAUSE, .number = by, .reason = reason});
+    return 0;
+}
+
+// 1 if the argument is there and valid.
+static int read_action(struct json_object *arguments, const char *name, const char *continues,
+                       const char *ends, unsigned bit, unsigned *policy)
+{
+    const char *action = json_text_or(arguments, name, NULL);
+    if (action == NULL || (strcmp(action, continues) != 0 && strcmp(action, ends) != 0))
+        return 0;
+    *policy = strcmp(action, ends) == 0 ? *policy | bit : *policy & ~bit;
+    return 1;
+}
+
+static int set_action(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    unsigned policy = keeper_get_core(keeper).policy;
+    int known = read_action(arguments, "watchdog", "reset", "poweroff", ENDS_ON_WATCHDOG, &policy);
+    known += read_action(arguments, "panic", "none", "shutdown", ENDS_ON_PANIC, &policy);
+    *why = "expected the arguments watchdog (reset or poweroff) and panic (none or shutdown)";
+    if (arguments != NULL && json_object_object_length(arguments) != known)
+        return -EINVAL;
+    return keeper_ask(keeper, ON_POLICY, policy, why);
 }
 
 // --- memory --------------------------------------------------------------------------------------
@@ -232,7 +186,8 @@ static int query_balloon(struct keeper *keeper, struct json_object **result, con
     json_add_number(*result, "reserved_bytes", vm_reserved_bytes(keeper->vm));
     json_add_number(*result, "limit_bytes", vm_limit_bytes(keeper->vm));
     json_add_number(*result, "shares", shares);
-    return give(keeper, ORDER_ASK, why);
+    *why = "the VM process does not respond";
+    return keeper_order(keeper, ORDER_ASK, 0) ? 0 : -CODE_VM_SILENT;
 }
 
 // Below what it started with the guest lends some of it, above it gets more.
@@ -248,9 +203,10 @@ static int balloon(struct keeper *keeper, struct json_object *arguments, const c
                "--memory or --memory-max";
         return -EINVAL;
     }
-    int error = give_number(keeper, ORDER_LEND, wanted < all ? all - wanted : 0, why);
-    return error != 0 ? error
-                      : give_number(keeper, ORDER_GROW, wanted > all ? wanted - all : 0, why);
+    bool is_sent = keeper_order(keeper, ORDER_LEND, wanted < all ? all - wanted : 0) &&
+                   keeper_order(keeper, ORDER_GROW, wanted > all ? wanted - all : 0);
+    *why = "the VM process does not respond";
+    return is_sent ? 0 : -CODE_VM_SILENT;
 }
 
 // --- disks ---------------------------------------------------------------------------------------
@@ -293,18 +249,13 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     const char *target = json_text_or(arguments, "target", NULL);
     int index = device != NULL ? vm_find_disk(keeper->vm, device) : -1;
     char folder[PATH_MAX];
-    struct text text;
     *why = "the VM has no such disk; another command may have just moved it";
     if (device != NULL && index < 0)
         return -CODE_NO_DEVICE;
     *why = "expected the arguments device (a disk's file) and target (an absolute path)";
     if (index < 0 || target == NULL || *target != '/')
         return -EINVAL;
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
-        return -CODE_BUSY;
-    *why = keeper->why;
-    text_init(&text, keeper->why, sizeof(keeper->why));
+    struct text text = keeper_answer(keeper, why);
     text_copy(folder, sizeof(folder), target);
     if (!disk_exports_can_serve(dirname(folder), &text))
         return -code_or(&text, CODE_NO_VOLUME);
@@ -318,95 +269,85 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     return is_done ? 0 : -code_or(&text, CODE_STORAGE);
 }
 
-// {"policy": as --on-host-shutdown}
-static int set_host_shutdown(struct keeper *keeper, struct json_object *arguments, const char **why)
-{
-    struct vm *vm = keeper->vm;
-    enum vm_host_shutdown before = vm->on_host_shutdown;
-    struct text text;
-    *why = "expected the argument policy: " VM_HOST_SHUTDOWN_CHOICES;
-    if (!vm_host_shutdown_parse(json_text_or(arguments, "policy", NULL), &vm->on_host_shutdown))
-        return -EINVAL;
-    text_init(&text, keeper->why, sizeof(keeper->why));
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why == NULL && vm_save(vm, vm->directory, &text))
-        return 0;
-    int code = *why != NULL ? CODE_BUSY : code_or(&text, CODE_CHANGE);
-    *why = *why != NULL ? *why : keeper->why;
-    vm->on_host_shutdown = before;
-    return -code;
-}
+// --- all of them ---------------------------------------------------------------------------------
 
-void keeper_power_off(struct keeper *keeper)
-{
-    keeper_outcome_request_stop(keeper);
-    keeper->begins = false;
-    keeper_cut(keeper);
-}
+// Besides ADMIT_*. Without one of the first three, a command may wait for a volume.
+enum {
+    AT_ONCE = 1 << 4, // either thread carries it out, as soon as the core admits it
+    PUBLISHED =
+        1 << 5,       // from what the main thread publishes for it, or has published if it is late
+    IN_LOOP = 1 << 6, // the main thread, inside the control thread's loop
+    WITH_STANDBY = 1 << 7, // a standby can follow it
+    SETTING = 1 << 8,      // a standby reads it from vm.json when it takes over
+    COPIES = 1 << 9,       // the guest's memory, so it waits for a freeze
+    CHANGES = 1 << 10,     // the VM, which takes one change at a time, once its guest has started
+    GUEST = ADMIT_IN_HOLD | WITH_STANDBY, // it concerns only the guest, and not the description
+    QUERY = ADMIT_QUERY | WITH_STANDBY,
+    ALWAYS = ADMIT_ALWAYS | WITH_STANDBY,
+};
 
-static int quit(struct keeper *keeper, struct json_object **result, const char **why)
-{
-    (void)result;
-    (void)why;
-    keeper_power_off(keeper);
-    return 0;
-}
+static int query_commands(struct keeper *keeper, struct json_object **result, const char **why);
 
-static const struct {
+// One without a function is answered with what was published under its name, or is only `event`.
+static const struct command {
     const char *name;
     int (*run)(struct keeper *keeper, struct json_object **result, const char **why);
     int (*run_with)(struct keeper *keeper, struct json_object *arguments, const char **why);
+    unsigned traits;
+    enum keeper_event_kind event;
 } commands[] = {
-    {"query-commands", keeper_query_commands, NULL},
-    {"query-status", query_status, NULL},
-    {"query-usage", query_usage, NULL},
-    {"query-resources", query_resources, NULL},
-    {"stop", stop, NULL},
-    {"cont", go_on, NULL},
-    {"system_reset", reset, NULL},
-    {"system_powerdown", press_button, NULL},
-    {"reboot", NULL, reboot_by_button},
-    {"quit", quit, NULL},
-    {"set-host-shutdown", NULL, set_host_shutdown},
-    {"set-disk-shares", NULL, keeper_shares_set},
-    {"set-settings", NULL, keeper_settings_set},
-    {"set-vcpus", NULL, keeper_vcpus_set},
-    {"set-action", NULL, keeper_set_action},
-    {"set-stop-cause", NULL, keeper_set_stop_cause},
-    {"query-vnc", keeper_screen_query, NULL},
-    {"send-key", NULL, keeper_screen_send_key},
-    {"query-balloon", query_balloon, NULL},
-    {"balloon", NULL, balloon},
-    {"block_resize", NULL, resize},
-    {"block-switch", NULL, switch_disk},
-    {"fs-freeze", NULL, keeper_freeze_begin},
-    {"fs-thaw", NULL, keeper_freeze_thaw},
-    {"hold", NULL, keeper_hold_begin},
-    {"release", NULL, keeper_hold_release},
-    {"relocate", NULL, keeper_relocate},
-    {"rename", NULL, keeper_rename},
-    {"query-block", keeper_cdrom_query, NULL},
-    {"eject", NULL, keeper_cdrom_eject},
-    {"blockdev-change-medium", NULL, keeper_cdrom_change},
-    {"device_add", NULL, keeper_device_add},
-    {"device_del", NULL, keeper_device_del},
-    {"nvram-flush", keeper_nvram_flush, NULL},
-    {"set_link", NULL, keeper_set_link},
-    {"set-network", NULL, keeper_set_network},
-    {"migrate", NULL, keeper_migrate},
-    {"migrate_cancel", keeper_cancel, NULL},
-    {"save", NULL, keeper_save},
-    {"snapshot-save", NULL, keeper_snapshot},
-    {"calc-dirty-rate", NULL, keeper_measure},
-    {"ft-start", NULL, keeper_primary_start},
-    {"ft-stop", keeper_primary_stop, NULL},
-    {"ft-failover", keeper_primary_fail_over, NULL},
-    {"query-ft", keeper_primary_query, NULL},
+    {"query-commands", query_commands, NULL, .traits = ALWAYS | AT_ONCE},
+    {"query-status", keeper_pulse_query, NULL, .traits = ALWAYS | PUBLISHED},
+    {"query-usage", query_usage, NULL, .traits = QUERY | PUBLISHED},
+    {"query-resources", query_resources, NULL, .traits = ALWAYS | PUBLISHED},
+    {"stop", stop, NULL, .traits = GUEST | AT_ONCE},
+    {"cont", NULL, NULL, .traits = GUEST | AT_ONCE, .event = ON_RESUME},
+    {"system_reset", NULL, NULL, .traits = GUEST | AT_ONCE, .event = ON_RESET},
+    {"system_powerdown", NULL, NULL, .traits = WITH_STANDBY | AT_ONCE, .event = ON_POWERDOWN},
+    {"reboot", NULL, reboot_by_button, .traits = WITH_STANDBY | AT_ONCE},
+    {"quit", NULL, NULL, .traits = ALWAYS | AT_ONCE, .event = ON_QUIT},
+    {"set-host-shutdown", NULL, keeper_host_shutdown_set, .traits = CHANGES | SETTING},
+    {"set-disk-shares", NULL, keeper_shares_set, .traits = CHANGES | SETTING},
+    {"set-settings", NULL, keeper_settings_set, .traits = CHANGES | SETTING},
+    {"set-vcpus", NULL, keeper_vcpus_set, .traits = CHANGES},
+    {"set-action", NULL, set_action, .traits = GUEST | AT_ONCE},
+    {"set-stop-cause", NULL, set_stop_cause, .traits = ALWAYS | AT_ONCE},
+    {"query-vnc", keeper_screen_query, NULL, .traits = QUERY | AT_ONCE},
+    {"send-key", NULL, keeper_screen_send_key, .traits = GUEST | AT_ONCE},
+    {"query-balloon", query_balloon, NULL, .traits = QUERY},
+    {"balloon", NULL, balloon, .traits = GUEST},
+    {"block_resize", NULL, resize, .traits = 0},
+    {"update-disks", keeper_devices_update, NULL, .traits = CHANGES},
+    {"block-switch", NULL, switch_disk, .traits = CHANGES},
+    {"fs-freeze", NULL, keeper_freeze_begin, .traits = GUEST | IN_LOOP},
+    {"fs-thaw", NULL, keeper_freeze_thaw, .traits = GUEST | ADMIT_IN_MOVE | AT_ONCE},
+    {"hold", NULL, keeper_hold_begin, .traits = CHANGES | IN_LOOP},
+    {"release", NULL, keeper_hold_release, .traits = ADMIT_IN_HOLD},
+    {"relocate", NULL, keeper_relocate, .traits = ADMIT_IN_HOLD},
+    {"rename", NULL, keeper_rename, .traits = CHANGES},
+    {"query-block", NULL, NULL, .traits = QUERY | PUBLISHED},
+    {"eject", NULL, keeper_cdrom_eject, .traits = 0},
+    {"blockdev-change-medium", NULL, keeper_cdrom_change, .traits = 0},
+    {"device_add", NULL, keeper_device_add, .traits = CHANGES},
+    {"device_del", NULL, keeper_device_del, .traits = CHANGES},
+    {"nvram-flush", keeper_nvram_flush, NULL, .traits = GUEST},
+    {"set_link", NULL, keeper_set_link, .traits = CHANGES},
+    {"set-network", NULL, keeper_set_network, .traits = CHANGES},
+    {"migrate", NULL, keeper_migrate, .traits = COPIES},
+    {"migrate_cancel", keeper_cancel, NULL,
+     .traits = ADMIT_IN_MOVE | ADMIT_WITHOUT_GUEST | WITH_STANDBY},
+    {"save", NULL, keeper_save, .traits = COPIES},
+    {"snapshot-save", NULL, keeper_snapshot, .traits = COPIES},
+    {"calc-dirty-rate", NULL, keeper_measure, .traits = 0},
+    {"ft-start", NULL, keeper_primary_start, .traits = 0},
+    {"ft-stop", keeper_primary_stop, NULL, .traits = ADMIT_IN_MOVE | WITH_STANDBY},
+    {"ft-failover", keeper_primary_fail_over, NULL, .traits = WITH_STANDBY},
+    {"query-ft", NULL, NULL, .traits = ALWAYS | PUBLISHED},
 };
 
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 
-int keeper_query_commands(struct keeper *keeper, struct json_object **result, const char **why)
+static int query_commands(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)keeper;
     (void)why;
@@ -419,86 +360,91 @@ int keeper_query_commands(struct keeper *keeper, struct json_object **result, co
     return 0;
 }
 
-static bool is_among(const char *command, const char *const *names)
+static const struct command *find(const struct qmp_request *request, const char **why)
 {
-    while (*names != NULL && strcmp(*names, command) != 0)
-        names++;
-    return *names != NULL;
+    for (size_t i = 0; i < COMMANDS; i++) {
+        if (strcmp(commands[i].name, request->command) == 0)
+            return &commands[i];
+    }
+    *why = "unknown command; query-commands lists the commands";
+    return NULL;
 }
 
-// What a machine is does not change under its move, nor behind its standby's back. 0: it may run.
-static int find_refusal(const struct keeper *keeper, const char *command, const char **why)
+static int run(struct keeper *keeper, const struct command *command, struct json_object *arguments,
+               struct json_object **result, const char **why)
 {
-    static const char *const always[] = {"quit", "set-stop-cause", NULL};
-    static const char *const in_hold[] = {"release",      "relocate",    "stop",     "cont",
-                                          "system_reset", "nvram-flush", "send-key", "balloon",
-                                          "set-action",   "fs-freeze",   "fs-thaw",  NULL};
-    static const char *const in_move[] = {"migrate_cancel", "ft-stop", "fs-thaw", NULL};
-    static const char *const copies[] = {"migrate", "save", "snapshot-save", NULL};
-    static const char *const with_standby[] = {
-        "stop",           "cont",      "system_reset", "system_powerdown", "send-key",
-        "balloon",        "ft-stop",   "set-action",   "nvram-flush",      "ft-failover",
-        "migrate_cancel", "fs-freeze", "fs-thaw",      "reboot",           NULL};
-    // A standby reads these from vm.json when it takes over.
-    static const char *const settings[] = {"set-settings", "set-disk-shares", "set-host-shutdown",
-                                           NULL};
-    static const char *const while_loading[] = {"query-status", "query-commands", "query-resources",
-                                                "query-ft",     "migrate_cancel", NULL};
-    bool is_loading = keeper_move_is_receiving(&keeper->move) || keeper->life.engine == NULL;
-    if (is_loading && !is_among(command, always) && !is_among(command, while_loading))
+    if (command->run_with != NULL)
+        return command->run_with(keeper, arguments, why);
+    *why = "the command takes no arguments";
+    if (arguments != NULL && json_object_object_length(arguments) != 0)
+        return -EINVAL;
+    if (command->run != NULL)
+        return command->run(keeper, result, why);
+    return (command->traits & PUBLISHED) != 0 ? recall(keeper, command->name, result)
+                                              : keeper_ask(keeper, command->event, 0, why);
+}
+
+// What a VM is does not change behind its standby's back, or under the writer of its description.
+static int find_refusal(const struct keeper *keeper, unsigned traits, const char **why)
+{
+    const struct keeper_core core = keeper_get_core(keeper);
+    int refusal = keeper_core_admit(&core, traits, why);
+    if (refusal != 0)
+        return refusal;
+    if (keeper->description.writer != 0 && (traits & (ADMIT_IN_HOLD | AT_ONCE)) == 0)
         return CONTROL_SOCKET_LATER;
-    if (strncmp(command, "query-", strlen("query-")) == 0 || is_among(command, always))
+    if ((traits & WITH_STANDBY) != 0)
         return 0;
-    *why = "another command holds the guest's writes for a moment; try again";
-    if (keeper->hold.limit != NULL && !is_among(command, in_hold))
-        return -CODE_BUSY;
-    if (keeper->description.writer != 0 && !is_among(command, in_hold) &&
-        strcmp(command, "system_powerdown") != 0)
-        return CONTROL_SOCKET_LATER;
-    *why = "this is the VM's standby; the guest runs on another host";
-    if (keeper_is_standby(keeper))
-        return -CODE_HAS_STANDBY;
     *why =
         "the VM is fault tolerant, and its standby could not follow this; run `lunvm ft disable` "
         "first";
-    if (keeper->primary.state != PRIMARY_OFF && !is_among(command, with_standby) &&
-        (!is_among(command, settings) || keeper->primary.state == PRIMARY_DECIDING))
+    if (keeper->primary.state != PRIMARY_OFF &&
+        ((traits & SETTING) == 0 || keeper->primary.state == PRIMARY_DECIDING))
         return -CODE_HAS_STANDBY;
     *why = "the VM's standby has taken over, and cannot read its vm.json yet; try again";
-    if (keeper->has_stale_settings && !is_among(command, with_standby))
+    if (keeper->has_stale_settings)
         return -CODE_BUSY;
-    *why = "a migration, save or snapshot of the VM is in progress; wait for it, or run `lunvm "
-           "cancel`";
-    if (keeper_move_is_under_way(&keeper->move) && !is_among(command, in_move))
-        return -CODE_MOVE_IN_PROGRESS;
-    return keeper_freeze_is_busy(&keeper->freeze) && is_among(command, copies)
-               ? CONTROL_SOCKET_LATER
-               : 0;
-}
-
-bool keeper_takes_orders(const struct keeper *keeper)
-{
-    const char *why;
-    return keeper->state != KEEPER_STARTS && !keeper->is_cut &&
-           find_refusal(keeper, "stop", &why) == 0;
+    *why = keeper_devices_find_hindrance(keeper);
+    if ((traits & CHANGES) != 0 && *why != NULL)
+        return -CODE_BUSY;
+    return (traits & COPIES) != 0 && keeper_freeze_is_busy(&keeper->freeze) ? CONTROL_SOCKET_LATER
+                                                                            : 0;
 }
 
 int keeper_command(struct keeper *keeper, const struct qmp_request *request,
                    struct json_object **result, const char **why)
 {
-    for (size_t i = 0; i < COMMANDS; i++) {
-        if (strcmp(commands[i].name, request->command) != 0)
-            continue;
-        int refusal = find_refusal(keeper, request->command, why);
-        if (refusal != 0)
-            return refusal;
-        if (commands[i].run_with != NULL)
-            return commands[i].run_with(keeper, request->arguments, why);
-        if (request->arguments == NULL || json_object_object_length(request->arguments) == 0)
-            return commands[i].run(keeper, result, why);
-        *why = "the command takes no arguments";
-        return -EINVAL;
-    }
-    *why = "unknown command; query-commands lists the commands";
-    return -ENOSYS;
+    const struct command *command = find(request, why);
+    int status = command != NULL ? find_refusal(keeper, command->traits, why) : -ENOSYS;
+    if (status != 0)
+        return status;
+    bool stays = (command->traits & (AT_ONCE | IN_LOOP)) != 0;
+    unsigned depth = stays ? 0 : side_loop_leave_all(keeper->shell.loop);
+    if ((command->traits & PUBLISHED) != 0)
+        keeper_publish(keeper);
+    status = run(keeper, command, request->arguments, result, why);
+    if (status == 0 && command->run == query_usage)
+        json_object_object_add(*result, "disks", count_disks(keeper));
+    side_loop_reenter(keeper->shell.loop, depth);
+    return status;
+}
+
+// Only the main thread refuses a command, because it may be about to end what is in the way.
+int keeper_command_at_once(struct keeper *keeper, const struct qmp_request *request,
+                           uint64_t waited_ms, struct json_object **result, const char **why)
+{
+    const struct command *command = find(request, why);
+    const struct keeper_core core = keeper_get_core(keeper);
+    if (command == NULL)
+        return -ENOSYS;
+    if ((command->traits & AT_ONCE) != 0 && keeper_core_admit(&core, command->traits, why) == 0)
+        return run(keeper, command, request->arguments, result, why);
+    if ((command->traits & PUBLISHED) == 0 || waited_ms < KEEPER_LATE_MS)
+        return CONTROL_SOCKET_QUEUED;
+    *why = "the guest has stopped";
+    if (keeper_end_is_final(core.end))
+        return -CODE_VM_OFF;
+    return command->run == query_usage && waited_ms < LATE_USAGE_MS
+               ? CONTROL_SOCKET_QUEUED
+               : run(keeper, command, request->arguments, result, why);
 }

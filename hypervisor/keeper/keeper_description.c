@@ -29,8 +29,8 @@ static void stop_writer(struct keeper_description *description)
 bool keeper_description_store(struct keeper *keeper, struct text *why)
 {
     struct keeper_description *description = &keeper->description;
-    description->has_waiters |= description->writer != 0;
     stop_writer(description);
+    control_socket_resume(keeper->control);
     description->is_due = !vm_save(keeper->vm, keeper->vm->directory, why);
     description->rest_s = 0;
     return !description->is_due;
@@ -39,7 +39,7 @@ bool keeper_description_store(struct keeper *keeper, struct text *why)
 bool keeper_description_is_ours(const struct keeper *keeper)
 {
     const struct keeper_lock *lock = &keeper->lock;
-    return !keeper->move.has_left && !lock->is_due && lock->answer == NULL &&
+    return !keeper_has_left(keeper) && !lock->is_due && lock->answer == NULL &&
            lock->daemons == mount_health_stamp();
 }
 
@@ -87,10 +87,6 @@ int keeper_description_check(struct keeper *keeper, const char **why)
 void keeper_description_tick(struct keeper *keeper)
 {
     struct keeper_description *description = &keeper->description;
-    if (description->has_waiters && description->writer == 0) {
-        description->has_waiters = false;
-        control_socket_resume(keeper->control);
-    }
     if (description->rest_s > 0)
         description->rest_s--;
     else if (description->is_due)
@@ -110,6 +106,7 @@ void keeper_description_hear_child(struct keeper *keeper)
     if (!description->is_due)
         vm_log("vm.json is up to date again");
     control_socket_resume(keeper->control);
+    keeper_shell_take_commands(keeper);
     description->has_failed = false;
 }
 

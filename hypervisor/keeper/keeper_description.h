@@ -11,10 +11,9 @@ struct keeper;
 struct text;
 
 struct keeper_description {
-    bool is_due;      // the file may differ from the running VM
-    bool has_failed;  // the child, while those who have waited for it are answered
-    bool has_waiters; // for a child that was killed
-    pid_t writer;     // that child; 0: there is none
+    bool is_due;     // the file may differ from the running VM
+    bool has_failed; // the child, while those who have waited for it are answered
+    pid_t writer;    // that child; 0: there is none
     unsigned rest_s;
 };
 

@@ -2,11 +2,9 @@
 #include "hypervisor/keeper/keeper_devices.h"
 
 #include <errno.h>
-#include <event2/event.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
@@ -19,10 +17,12 @@
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/limits/nic_limit.h"
 #include "hypervisor/vm/log/vm_log.h"
+#include "hypervisor/vm/record/disk_owner.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
+#include "hypervisor/vm/vm_record.h"
 
 // A booting guest must find the request before it can mount the disk. One that refuses is left
 // alone for longer.
@@ -187,8 +187,29 @@ static void take_back_disk(struct keeper *keeper, unsigned index)
     TEXT(ignored, 1); // a description that was not stored is written again later
     text_copy(file, sizeof(file), keeper->vm->disks[index]);
     remove_disk(keeper, index);
-    if (keeper_description_store(keeper, &ignored) && keeper->change.is_new)
+    if (!keeper_description_store(keeper, &ignored))
+        return;
+    if (keeper->change.is_new)
         path_named_unlink(file);
+    else if (keeper->change.was_unowned)
+        disk_owner_remove(file);
+}
+
+int keeper_devices_update(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    struct text text = keeper_answer(keeper, why);
+    return vm_record_update(keeper->vm, &text) ? 0 : -code_or(&text, CODE_CHANGE);
+}
+
+// While a host of 0.4.0 remains, its command records the disk in the earlier layout.
+static bool update_records(const struct vm *vm, struct text *why)
+{
+    TEXT(problem, PATH_MAX + 200);
+    if (vm_record_update(vm, &problem) || problem.code == CODE_UPGRADE_PENDING)
+        return true;
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 static bool add_disk(struct keeper *keeper, enum hardware_bus bus, struct json_object *arguments,
@@ -207,10 +228,13 @@ static bool add_disk(struct keeper *keeper, enum hardware_bus bus, struct json_o
         text_fail(why, CODE_VM_RUNNING, "an AHCI disk cannot be attached while the VM runs");
         return false;
     }
-    if (!vm_check_disk_bus(&vm->machine.hardware, bus, why) || !vm_add_disk(vm, drive, is_new, why))
+    if (!vm_check_disk_bus(&vm->machine.hardware, bus, why) || !update_records(vm, why) ||
+        !vm_add_disk(vm, drive, is_new, why))
         return false;
     const struct hardware before = vm->machine.hardware;
     unsigned index = vm->disk_count - 1;
+    struct disk_owner owner;
+    keeper->change.was_unowned = !disk_owner_read(vm->disks[index], &owner);
     vm_set_disk_bus(&vm->machine.hardware, index, bus);
     vm_pending_add_bus(vm, index);
     pci_places_complete(&vm->machine, vm->disk_count, keeper->pulled);
@@ -281,7 +305,8 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
 
 const char *keeper_devices_find_hindrance(const struct keeper *keeper)
 {
-    return keeper->state == KEEPER_STARTS ? "the VM is still starting; try again shortly"
+    return keeper_get_core(keeper).guest == GUEST_STARTING
+               ? "the VM is still starting; try again shortly"
            : keeper->change.slot != 0 || keeper->vcpus_before != 0
                ? "another device is being attached or detached; try again shortly"
                : NULL;
@@ -305,12 +330,7 @@ static bool add_device(struct keeper *keeper, struct json_object *arguments, str
 
 int keeper_device_add(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    struct text text;
-    text_init(&text, keeper->why, sizeof(keeper->why));
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
-        return -CODE_BUSY;
-    *why = keeper->why;
+    struct text text = keeper_answer(keeper, why);
     bool is_begun = add_device(keeper, arguments, &text);
     if (!is_begun)
         keeper->change = (struct keeper_change){.slot = 0};
@@ -321,16 +341,11 @@ int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const 
 {
     const char *name = json_string(arguments, "name");
     struct json_object *up = json_object_object_get(arguments, "up");
-    struct text text;
     *why = "expected the arguments name (a NIC's MAC address, bridge or tap device) and up (true "
            "or false)";
     if (name == NULL || !json_object_is_type(up, json_type_boolean))
         return -EINVAL;
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
-        return -CODE_BUSY;
-    *why = keeper->why;
-    text_init(&text, keeper->why, sizeof(keeper->why));
+    struct text text = keeper_answer(keeper, why);
     bool is_up = json_object_get_boolean(up);
     int index = vm_set_link(keeper->vm, name, is_up, &text);
     if (index < 0)
@@ -347,8 +362,7 @@ int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const 
 static void end_change(struct keeper *keeper, int code, const char *why)
 {
     unsigned slot = keeper->change.slot;
-    if (keeper->change.patience != NULL)
-        event_free(keeper->change.patience);
+    keeper_stop_timer(&keeper->change.patience);
     keeper->change = (struct keeper_change){.slot = 0};
     if (why == NULL)
         control_socket_settle(keeper->control, answer_of(slot));
@@ -383,13 +397,6 @@ static void on_no_answer(int none, short what, void *context)
     end_change(keeper, CODE_GUEST_SILENT, why.bytes);
 }
 
-static void be_patient(struct keeper *keeper)
-{
-    const struct timeval patience = {.tv_sec = keeper->guest_patience_s};
-    keeper->change.patience = event_new(keeper->base, -1, 0, on_no_answer, keeper);
-    CHECK(keeper->change.patience != NULL && event_add(keeper->change.patience, &patience) == 0);
-}
-
 // 0: none.
 static unsigned find_slot(const struct keeper *keeper, const char *id)
 {
@@ -406,9 +413,6 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     const char *id = json_string(arguments, "id");
     bool is_forced = json_flag(arguments, "force");
     unsigned slot = id != NULL ? find_slot(keeper, id) : 0;
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
-        return -CODE_BUSY;
     *why = "no such device: id must be the file of one of the VM's disks or the MAC address of one "
            "of its NICs";
     if (slot == 0)
@@ -421,11 +425,9 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
                ? "the VM is paused and cannot release the device; run `lunvm resume` first, or add "
                  "--force"
                : "the VM is paused and cannot release the device; run `lunvm resume` first";
-    if (keeper->state == KEEPER_PAUSED && !is_forced)
+    if (keeper_get_core(keeper).guest == GUEST_PAUSED && !is_forced)
         return -CODE_VM_PAUSED;
-    struct text text;
-    text_init(&text, keeper->why, sizeof(keeper->why));
-    *why = keeper->why;
+    struct text text = keeper_answer(keeper, why);
     if (is_forced && !can_force(keeper, &text))
         return -CODE_UNSUPPORTED;
     *why = "the VM process does not respond";
@@ -440,7 +442,8 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     if (is_forced)
         keeper->pulled |= 1u << slot;
     else
-        be_patient(keeper);
+        keeper_start_timer(keeper, &keeper->change.patience, keeper->guest_patience_s * 1000L,
+                           on_no_answer);
     return answer_of(slot);
 }
 
@@ -496,7 +499,7 @@ void keeper_devices_tick(struct keeper *keeper)
 {
     unsigned seconds = ++keeper->ejecting_s;
     bool asks = seconds % (seconds < ASK_OFTEN_FOR_S ? ASK_OFTEN_S : ASK_RARELY_S) == 0 &&
-                keeper->state == KEEPER_RUNS;
+                keeper_get_core(keeper).guest == GUEST_RUNNING;
     for (unsigned slot = 0; slot < MACHINE_SLOTS_END && !must_keep_devices(keeper); slot++) {
         if ((keeper->released >> slot & 1) != 0)
             on_left(keeper, slot);

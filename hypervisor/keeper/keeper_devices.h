@@ -27,6 +27,8 @@ struct text;
 
 // {"driver": "virtio-blk-pci", "drive": SIZE or FILE}
 // {"driver": "virtio-net-pci" or "e1000", "tap" or "bridge": NAME, "mac": ADDRESS, ...}
+// vm_record_update
+int keeper_devices_update(struct keeper *keeper, struct json_object **result, const char **why);
 // As handlers of control_socket_config, but for `result`.
 int keeper_device_add(struct keeper *keeper, struct json_object *arguments, const char **why);
 // {"id": a disk's file or a card's address}; "force": true, without asking the guest
@@ -36,9 +38,11 @@ int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const 
 // keeper_network.c. {"name": such a card, "network": "bridge=NAME[,vlan=N]"}
 int keeper_set_network(struct keeper *keeper, struct json_object *arguments, const char **why);
 // keeper_settings.c. {"now": live changes, "pending": all of those, "basis": see vm_changes.h}, and
-// {"shares": as --disk-shares}
+// {"shares": as --disk-shares}, and {"policy": as --on-host-shutdown}
 int keeper_settings_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why);
+int keeper_host_shutdown_set(struct keeper *keeper, struct json_object *arguments,
+                             const char **why);
 void keeper_limits_begin(struct keeper *keeper); // when a life's guest is there
 // After a standby has taken over: adopts the live settings and the pending changes that its primary
 // has stored since it began. False while vm.json cannot be read.

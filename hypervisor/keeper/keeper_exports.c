@@ -54,8 +54,8 @@ static bool probe(struct keeper *keeper, const char *path)
 static void await_export(struct keeper *keeper, const char *path)
 {
     while (keeper_has_next_life(keeper) && !probe(keeper, path)) {
-        if (keeper->vm->on_disk_loss == VM_LOSS_STOP && keeper_has_next_life(keeper))
-            keeper_outcome_crash(keeper, RUN_CRASHED, "it lost a disk");
+        if (keeper->vm->on_disk_loss == VM_LOSS_STOP)
+            keeper_cut(keeper, END_DISK_LOST);
         await_readable(keeper, -1, path);
     }
 }
@@ -63,8 +63,6 @@ static void await_export(struct keeper *keeper, const char *path)
 bool keeper_exports_await(struct keeper *keeper)
 {
     const struct machine_options *machine = &keeper->vm->machine;
-    keeper->state = KEEPER_STARTS;
-    keeper->is_held = false;
     keeper_pulse_hear(keeper);
     for (unsigned i = 0; i < keeper->exports.count; i++) {
         if (!engine_of(machine)->begins_without_virtio ||

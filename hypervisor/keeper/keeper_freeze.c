@@ -51,14 +51,15 @@ static void enter(struct keeper *keeper, enum freeze_stage stage)
                                            [FREEZE_THAWING] = "guest-fsfreeze-thaw",
                                            [FREEZE_CHECKING] = "guest-fsfreeze-status"};
     struct keeper_freeze *freeze = &keeper->freeze;
-    const struct keeper_view view = keeper_deputy_get_view(keeper);
+    char folder[VM_RUN_PATH_BYTES];
     TEXT(path, VM_RUN_PATH_BYTES + 10);
     if (freeze->stage == FREEZE_IDLE)
         freeze->busy_s = freeze->paused_s = 0;
     freeze->stage = stage;
     freeze->seconds = 0;
     keep_ticking(freeze);
-    text_add(&path, "%s/agent", view.folder);
+    keeper_get_folder(keeper, folder);
+    text_add(&path, "%s/agent", folder);
     // Only a new freeze is given up early, and never a thaw.
     bool is_hopeless = stage == FREEZE_PROBING && freeze->lacks_agent;
     if (commands[stage] != NULL)
@@ -201,11 +202,6 @@ static void hear_agent(void *context, struct json_object *result, const struct t
 
 // --- commands ------------------------------------------------------------------------------------
 
-bool keeper_freeze_has_command(const char *command)
-{
-    return strcmp(command, "fs-freeze") == 0 || strcmp(command, "fs-thaw") == 0;
-}
-
 int keeper_freeze_begin(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct keeper_freeze *freeze = &keeper->freeze;
@@ -258,10 +254,16 @@ bool keeper_freeze_is_pending(const struct keeper_freeze *freeze)
 
 void keeper_freeze_describe(const struct keeper *keeper, struct manifest *manifest)
 {
-    side_loop_enter(keeper->deputy.loop);
+    side_loop_enter(keeper->shell.loop);
     manifest->owes_thaw = keeper->freeze.is_owed;
     manifest->is_kept_frozen = keeper->freeze.is_kept;
-    side_loop_leave(keeper->deputy.loop);
+    side_loop_leave(keeper->shell.loop);
+}
+
+static bool is_guest(const struct keeper *keeper, enum keeper_guest state)
+{
+    const struct keeper_core core = keeper_get_core(keeper);
+    return core.phase == PHASE_LIVE && core.guest == state;
 }
 
 // A hold pauses the guest too, but only for a moment.
@@ -269,7 +271,7 @@ static void give_up_if_paused(struct keeper *keeper)
 {
     struct keeper_freeze *freeze = &keeper->freeze;
     TEXT(why, 100);
-    freeze->paused_s = keeper_deputy_get_view(keeper).is_paused ? freeze->paused_s + 1 : 0;
+    freeze->paused_s = is_guest(keeper, GUEST_PAUSED) ? freeze->paused_s + 1 : 0;
     if (freeze->paused_s < PAUSED_S || freeze->stage == FREEZE_IDLE ||
         freeze->stage == FREEZE_FROZEN)
         return;
@@ -293,7 +295,7 @@ static void tick(int none, short what, void *context)
         vm_log("a command has kept the guest frozen for %d s; it is thawed", LIMIT_S);
         begin_thaw(keeper);
     }
-    if (freeze->stage != FREEZE_IDLE || !keeper_deputy_get_view(keeper).is_running)
+    if (freeze->stage != FREEZE_IDLE || !is_guest(keeper, GUEST_RUNNING))
         return;
     if (freeze->is_owed && (!freeze->is_overdue || freeze->seconds > RETRY_S))
         begin_thaw(keeper);
@@ -301,14 +303,16 @@ static void tick(int none, short what, void *context)
         enter(keeper, FREEZE_CHECKING);
 }
 
-static void forget_all(struct keeper *keeper)
+void keeper_freeze_end_life(struct keeper *keeper)
 {
-    struct event_base *base = side_loop_get_base(keeper->deputy.loop);
+    side_loop_enter(keeper->shell.loop);
+    struct event_base *base = side_loop_get_base(keeper->shell.loop);
     struct event *ticks = keeper->freeze.ticks ?: evtimer_new(base, tick, keeper);
     CHECK(ticks != NULL);
     agent_line_close(&keeper->freeze.agent);
     keeper->freeze = (struct keeper_freeze){
         .agent = {.base = base, .done = hear_agent, .context = keeper}, .ticks = ticks};
+    side_loop_leave(keeper->shell.loop);
 }
 
 // A checkpoint does not say what the primary owed, so a standby that takes over asks the agent.
@@ -316,8 +320,8 @@ void keeper_freeze_begin_life(struct keeper *keeper)
 {
     const struct arrival *arrival = keeper->move.arrival;
     struct keeper_freeze *freeze = &keeper->freeze;
-    side_loop_enter(keeper->deputy.loop);
-    forget_all(keeper);
+    side_loop_enter(keeper->shell.loop);
+    keeper_freeze_end_life(keeper);
     freeze->lacks_agent = arrival == NULL && !keeper_is_standby(keeper);
     if (keeper_is_standby(keeper)) {
         freeze->doubts = FAILOVER_CHECKS;
@@ -326,18 +330,12 @@ void keeper_freeze_begin_life(struct keeper *keeper)
         freeze->is_kept = arrival->manifest.is_kept_frozen;
     }
     keep_ticking(freeze);
-    side_loop_leave(keeper->deputy.loop);
+    side_loop_leave(keeper->shell.loop);
 }
 
-void keeper_freeze_end_life(struct keeper *keeper)
+void keeper_freeze_hear_leave(void *context, uint64_t client)
 {
-    side_loop_enter(keeper->deputy.loop);
-    forget_all(keeper);
-    side_loop_leave(keeper->deputy.loop);
-}
-
-void keeper_freeze_hear_leave(struct keeper *keeper, uint64_t client)
-{
+    struct keeper *keeper = context;
     struct keeper_freeze *freeze = &keeper->freeze;
     if (freeze->client != client)
         return;

@@ -10,7 +10,7 @@
 // A freeze with `keep` lasts until fs-thaw once its client has been answered. A migration, save or
 // snapshot with memory waits for a freeze and for the first attempt to thaw, and carries the rest.
 //
-// All of this runs on the deputy's thread (keeper_deputy.h), so no thaw waits for a volume.
+// All of this runs in the control thread's loop (keeper_shell.h), so no thaw waits for a volume.
 #pragma once
 
 #include "hypervisor/link/agent_line.h"
@@ -46,9 +46,8 @@ struct keeper_freeze {
     struct event *ticks; // once a second, while there is something to do
 };
 
-// Handlers of control_socket_config, for a thread that is in the deputy's loop. Both answer with
+// Handlers of control_socket_config, for a thread that is in that loop. Both answer with
 // "count", of the file systems.
-bool keeper_freeze_has_command(const char *command);
 // {"keep": true}. Without that, the answer is "frozen_before" if the guest was.
 int keeper_freeze_begin(struct keeper *keeper, struct json_object *arguments, const char **why);
 // {"own": true}: only this client's freeze, and it fails unless that has held until now.
@@ -64,4 +63,4 @@ void keeper_freeze_describe(const struct keeper *keeper, struct manifest *manife
 
 void keeper_freeze_begin_life(struct keeper *keeper);
 void keeper_freeze_end_life(struct keeper *keeper);
-void keeper_freeze_hear_leave(struct keeper *keeper, uint64_t client);
+void keeper_freeze_hear_leave(void *keeper, uint64_t client); // for control_socket_config

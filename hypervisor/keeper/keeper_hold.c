@@ -9,14 +9,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
+#include "base/host/socket_files.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/side_loop.h"
 #include "hypervisor/storage/moving/relocation.h"
 #include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -24,49 +24,25 @@
 
 enum { LIMIT_S = 10, MORE_S_MAX = 3600 };
 
-static struct text answer_text(struct keeper *keeper, const char **why)
-{
-    struct text text;
-    text_init(&text, keeper->why, sizeof(keeper->why));
-    *why = keeper->why;
-    return text;
-}
-
 // --- the lock ------------------------------------------------------------------------------------
 
 // A descriptor that is received without room for it is closed.
-static void renew_pouch(const struct keeper *keeper)
-{
-    char byte = 0;
-    union {
-        struct cmsghdr header;
-        char bytes[CMSG_SPACE(sizeof(int))];
-    } control = {.header = {.cmsg_len = CMSG_LEN(sizeof(int)),
-                            .cmsg_level = SOL_SOCKET,
-                            .cmsg_type = SCM_RIGHTS}};
-    memcpy(CMSG_DATA(&control.header), &keeper->vm->lock, sizeof(int));
-    const struct msghdr message = {.msg_iov = &(struct iovec){&byte, 1},
-                                   .msg_iovlen = 1,
-                                   .msg_control = control.bytes,
-                                   .msg_controllen = sizeof(control.bytes)};
-    recv(keeper->hold.pouch[0], &byte, 1, MSG_DONTWAIT);
-    sendmsg(keeper->hold.pouch[1], &message, MSG_DONTWAIT | MSG_NOSIGNAL);
-}
-
 void keeper_hold_renew_lock(const struct keeper *keeper)
 {
-    if (keeper->hold.has_pouch)
-        renew_pouch(keeper);
+    if (!keeper->hold.has_pouch)
+        return;
+    char byte = 0;
+    recv(keeper->hold.pouch[0], &byte, 1, MSG_DONTWAIT);
+    socket_files_send(keeper->hold.pouch[1], &(struct iovec){&byte, 1}, 1, &keeper->vm->lock, 1,
+                      MSG_DONTWAIT);
 }
 
 int keeper_hold_lend_lock(struct keeper *keeper)
 {
     keeper->hold.has_pouch =
         socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, keeper->hold.pouch) == 0;
-    if (!keeper->hold.has_pouch)
-        return keeper->vm->lock;
-    renew_pouch(keeper);
-    return keeper->hold.pouch[0];
+    keeper_hold_renew_lock(keeper);
+    return keeper->hold.has_pouch ? keeper->hold.pouch[0] : keeper->vm->lock;
 }
 
 // --- holding -------------------------------------------------------------------------------------
@@ -81,21 +57,27 @@ static bool resume_disks(struct keeper *keeper, struct text *why)
     return is_served;
 }
 
+static bool is_of_disks(const struct keeper *keeper)
+{
+    return keeper_get_core(keeper).activity == ACTIVITY_HOLD_DISKS;
+}
+
+// False if the disks are not served again, or if the hold has not held.
 static bool end_hold(struct keeper *keeper, struct text *why)
 {
-    event_free(keeper->hold.limit);
-    keeper->hold.limit = NULL;
-    if (keeper->hold.is_of_disks)
-        return resume_disks(keeper, why);
-    if (!keeper->is_stopped && !keeper->is_held)
-        keeper_order(keeper, ORDER_RESUME, 0);
-    return true;
+    const char *problem;
+    keeper_stop_timer(&keeper->hold.limit);
+    bool is_served = !is_of_disks(keeper) || resume_disks(keeper, why);
+    bool has_held = keeper_ask(keeper, ON_ACTIVITY, ACTIVITY_NONE, &problem) != -CODE_CANCELLED;
+    if (!has_held)
+        text_fail(why, CODE_CANCELLED, "%s", problem);
+    return is_served && has_held;
 }
 
 static void give_up(struct keeper *keeper)
 {
     TEXT(why, 2 * PATH_MAX);
-    if (keeper->hold.limit != NULL && !end_hold(keeper, &why))
+    if (keeper->hold.limit != NULL && !end_hold(keeper, &why) && why.code != CODE_CANCELLED)
         vm_log_failure(&why);
 }
 
@@ -114,18 +96,17 @@ void keeper_hold_end(struct keeper *keeper)
     keeper->hold.has_pouch = false;
 }
 
-void keeper_hold_hear_running(struct keeper *keeper)
-{
-    keeper->hold.is_broken |= !keeper->hold.is_of_disks;
-}
-
 // A daemon that is slow to answer ends the export all the same.
 static bool suspend_disks(struct keeper *keeper, struct text *why)
 {
+    unsigned depth = side_loop_leave_all(keeper->shell.loop);
     keeper_order(keeper, ORDER_EXPECT_LOSS, true);
     bool is_done = keeper_leave_direct_path(keeper, why);
     while (is_done && keeper->hold.suspended_count < keeper->exports.count)
         is_done = disk_exports_suspend(&keeper->exports, keeper->hold.suspended_count++, why);
+    if (!is_done)
+        end_hold(keeper, why);
+    side_loop_reenter(keeper->shell.loop, depth);
     return is_done;
 }
 
@@ -135,28 +116,23 @@ int keeper_hold_begin(struct keeper *keeper, struct json_object *arguments, cons
     *why = "expected the argument token: a UUID";
     if (!persistent_id_parse(json_text(arguments, "token"), hold->token))
         return -EINVAL;
-    *why = keeper->cdrom.is_changing ? "the VM is changing its CD; try again shortly"
-                                     : keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
+    *why = "the VM is changing its CD; try again shortly";
+    if (keeper->cdrom.is_changing)
         return -CODE_BUSY;
-    struct text text = answer_text(keeper, why);
-    hold->is_of_disks = json_flag(arguments, "disks");
-    hold->is_broken = false;
-    hold->limit = evtimer_new(keeper->base, on_limit, keeper);
-    CHECK(hold->limit != NULL);
-    if (hold->is_of_disks ? !suspend_disks(keeper, &text)
-                          : !keeper->is_stopped && !keeper_order(keeper, ORDER_PAUSE, 0)) {
-        end_hold(keeper, &text);
-        return -code_or(&text, CODE_VM_SILENT);
+    bool has_disks = json_flag(arguments, "disks");
+    int answer =
+        keeper_ask(keeper, ON_ACTIVITY, has_disks ? ACTIVITY_HOLD_DISKS : ACTIVITY_HOLD_VCPUS, why);
+    if (answer < 0) {
+        keeper_tell(keeper, ON_ACTIVITY, ACTIVITY_NONE);
+        return answer;
     }
+    struct text text = keeper_answer(keeper, why);
+    if (has_disks && !suspend_disks(keeper, &text))
+        return -code_or(&text, CODE_VM_SILENT);
     event_base_update_cache_time(keeper->base);
     time_t limit_s = LIMIT_S + (time_t)MIN(json_number(arguments, "more_seconds"), MORE_S_MAX);
-    CHECK(evtimer_add(hold->limit, &(struct timeval){.tv_sec = limit_s}) == 0);
-    // The report that an earlier hold has ended may be on its way, so `state` says nothing yet.
-    return hold->is_of_disks ||
-                   ((keeper->is_stopped || keeper->is_held) && keeper->state == KEEPER_PAUSED)
-               ? 0
-               : REPORT_PAUSED;
+    keeper_start_timer(keeper, &hold->limit, limit_s * 1000, on_limit);
+    return answer;
 }
 
 static bool has_hold(const struct keeper *keeper, struct json_object *arguments, const char **why)
@@ -170,11 +146,8 @@ int keeper_hold_release(struct keeper *keeper, struct json_object *arguments, co
 {
     if (!has_hold(keeper, arguments, why))
         return -CODE_CANCELLED;
-    struct text text = answer_text(keeper, why);
-    if (!end_hold(keeper, &text))
-        return -code_or(&text, CODE_EXPORT);
-    text_add(&text, "another command has resumed the guest meanwhile; try again");
-    return keeper->hold.is_broken ? -CODE_CANCELLED : 0;
+    struct text text = keeper_answer(keeper, why);
+    return end_hold(keeper, &text) ? 0 : -code_or(&text, CODE_EXPORT);
 }
 
 // --- another directory ---------------------------------------------------------------------------
@@ -193,12 +166,10 @@ int keeper_rename(struct keeper *keeper, struct json_object *arguments, const ch
     *why = "expected the argument target: an absolute path";
     if (*target != '/')
         return -EINVAL;
-    *why = strcmp(json_text_or(arguments, "id", keeper->vm->id), keeper->vm->id) != 0
-               ? "another command has renamed the VM; try again"
-               : keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
+    *why = "another command has renamed the VM; try again";
+    if (strcmp(json_text_or(arguments, "id", keeper->vm->id), keeper->vm->id) != 0)
         return -CODE_BUSY;
-    struct text text = answer_text(keeper, why);
+    struct text text = keeper_answer(keeper, why);
     vm_run_path(keeper->vm, "", folder);
     keeper_nvram_await_writers(keeper);
     // Saving the description makes the paths inside the directory relative.
@@ -230,9 +201,9 @@ static bool commit(struct keeper *keeper, const struct vm_transfer *transfer, st
 int keeper_relocate(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     static struct vm_transfer transfer;
-    if (!has_hold(keeper, arguments, why) || !keeper->hold.is_of_disks)
+    if (!has_hold(keeper, arguments, why) || !is_of_disks(keeper))
         return -CODE_CANCELLED;
-    struct text text = answer_text(keeper, why);
+    struct text text = keeper_answer(keeper, why);
     transfer = (struct vm_transfer){.has_arrived = false};
     const char *volume = json_text(arguments, "volume");
     CLEANUP_PATHS struct paths mounted = {.count = 0};

@@ -23,18 +23,12 @@ struct keeper;
 struct keeper_hold {
     struct event *limit; // NULL: there is no hold
     char token[PERSISTENT_ID_BYTES];
-    bool is_of_disks;
     unsigned suspended_count; // of the disks
-    bool is_broken;           // the guest has run meanwhile
     bool has_pouch;
     int pouch[2]; // see keeper_hold_lend_lock
 };
 
-static inline bool keeper_hold_stops_vcpus(const struct keeper_hold *hold)
-{
-    return hold->limit != NULL && !hold->is_of_disks && !hold->is_broken;
-}
-
+// Inside the control thread's loop, so the pause cannot be reported before its client waits.
 int keeper_hold_begin(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_hold_release(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_relocate(struct keeper *keeper, struct json_object *arguments, const char **why);
@@ -42,8 +36,6 @@ int keeper_rename(struct keeper *keeper, struct json_object *arguments, const ch
 
 // When the VM process has ended.
 void keeper_hold_end(struct keeper *keeper);
-// Somebody else lets the guest run.
-void keeper_hold_hear_running(struct keeper *keeper);
 // The descriptor by which the VM process holds the VM's lock too. It is a socket with the lock's
 // descriptor waiting in it, which the supervisor can exchange, so that a VM that has moved does not
 // keep its old volume mounted.

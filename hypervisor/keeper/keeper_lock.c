@@ -9,7 +9,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/host/descriptors.h"
 #include "base/host/socket_files.h"
 #include "base/json.h"
@@ -34,9 +33,9 @@ static bool is_rightful(const void *context)
         if (export == NULL)
             return false;
     }
-    run_record_read(keeper->vm, &record);
-    return keeper->exports.count > 0 || *record.group == '\0' ||
-           strcmp(record.group, keeper->runner.group) == 0;
+    return keeper->exports.count > 0 ||
+           (run_record_read(keeper->vm, &record) &&
+            (*record.group == '\0' || strcmp(record.group, keeper->runner.group) == 0));
 }
 
 // Sends a byte if the VM has its lock, and with it the descriptor if that is a new one.
@@ -119,8 +118,7 @@ static void begin_if_due(struct keeper *keeper)
     lock->taker = child;
     lock->examined = keeper->vm->lock;
     lock->is_due = false;
-    lock->answer = event_new(keeper->base, pair[0], EV_READ, on_answer, keeper);
-    CHECK(lock->answer != NULL && event_add(lock->answer, NULL) == 0);
+    lock->answer = keeper_watch(keeper, keeper->base, pair[0], on_answer);
 }
 
 void keeper_lock_check(struct keeper *keeper)

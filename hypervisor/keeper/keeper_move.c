@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <signal.h>
-#include <string.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/param.h>
@@ -26,7 +25,7 @@
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/metrics/host_counters.h"
 
-enum { TICK_US = 250000, DOWNTIME_MS_MAX = 3600000, BYTES_PER_S_MIN = 1 << 20 };
+enum { TICK_MS = 250, DOWNTIME_MS_MAX = 3600000, BYTES_PER_S_MIN = 1 << 20 };
 
 static void announce(const struct keeper *keeper, const char *status)
 {
@@ -54,13 +53,6 @@ static void announce(const struct keeper *keeper, const char *status)
 }
 
 // --- how it ends ---------------------------------------------------------------------------------
-
-static void stop_timer(struct keeper_move *move)
-{
-    if (move->timer != NULL)
-        event_free(move->timer);
-    move->timer = NULL;
-}
 
 static void stop_mover(struct keeper_move *move, int code, const char *why)
 {
@@ -97,10 +89,11 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
         vm_log_failure(&why);
     announce(keeper, is_done ? "completed" : move->cancelled != NULL ? "cancelled" : "failed");
     count_migration(move);
-    stop_timer(move);
+    keeper_stop_timer(&move->timer);
     const struct departure_wish wish = departure->wish;
     munmap(departure, sizeof(*departure));
     move->departure = NULL;
+    keeper_tell(keeper, ON_ACTIVITY, ACTIVITY_NONE);
     if (!is_done) {
         control_socket_fail(keeper->control, KEEPER_MOVE_ANSWER, why.code, why.bytes);
         return;
@@ -120,16 +113,17 @@ static void end_arrival(struct keeper *keeper, int code, const char *trouble)
         section_stream_refuse(&move->arrival->from, code, "%s", trouble);
         vm_log_failure(&move->arrival->why);
     }
-    stop_timer(move);
+    keeper_stop_timer(&move->timer);
     hand_over_deinit(&move->hand_over);
     arrival_end(move->arrival);
     keeper->life.engine->end_receiving(&keeper->life);
     move->arrival = NULL;
+    keeper_tell(keeper, ON_ACTIVITY, ACTIVITY_NONE);
 }
 
 static void run_here(struct keeper *keeper)
 {
-    stop_timer(&keeper->move);
+    keeper_stop_timer(&keeper->move.timer);
     keeper_order(keeper, ORDER_STAY, 0);
     if (keeper->move.departure == NULL)
         return;
@@ -140,8 +134,7 @@ static void run_here(struct keeper *keeper)
 
 static void end_here(struct keeper *keeper)
 {
-    keeper->move.has_left = true;
-    keeper_cut(keeper);
+    keeper_cut(keeper, END_LEFT);
     if (keeper->move.departure != NULL)
         end_departure(
             keeper,
@@ -163,7 +156,7 @@ static void take_disks(struct keeper *keeper, struct hand_over *hand_over)
     enum hand_over_outcome outcome = hand_over_take(hand_over);
     bool is_of_snapshot = move->arrival != NULL && move->arrival->is_of_snapshot;
     if (outcome != HAND_OVER_OURS && is_of_snapshot) // it can be tried again, and nothing is lost
-        keeper_cut(keeper);
+        keeper_cut(keeper, END_POWER_OFF);
     else if (outcome == HAND_OVER_LOST)
         end_here(keeper);
     else if (outcome == HAND_OVER_OURS && (!has_state || vm_remove_file(keeper->vm, VM_STATE)))
@@ -187,7 +180,8 @@ static void on_tick(int none, short what, void *context)
     (void)none, (void)what;
     if (keeper->move.departure != NULL)
         announce(keeper, "active");
-    if (keeper->move.mover == 0 && !keeper->is_cut && !keeper_move_is_receiving(&keeper->move))
+    if (keeper->move.mover == 0 && !keeper_is_ending(keeper) &&
+        !keeper_move_is_receiving(&keeper->move))
         ask_for_disks(keeper);
 }
 
@@ -196,9 +190,7 @@ static void begin(struct keeper *keeper)
     struct keeper_move *move = &keeper->move;
     move->cancelled = NULL;
     move->began_ns = clock_now_ns(CLOCK_MONOTONIC);
-    move->timer = event_new(keeper->base, -1, EV_PERSIST, on_tick, keeper);
-    CHECK(move->timer != NULL &&
-          event_add(move->timer, &(struct timeval){.tv_usec = TICK_US}) == 0);
+    keeper_start_timer(keeper, &move->timer, TICK_MS, on_tick);
 }
 
 static void choose_ticket(struct keeper_move *move)
@@ -214,7 +206,7 @@ void keeper_move_hear_child(struct keeper *keeper)
     if (move->mover == 0 || waitpid(move->mover, NULL, WNOHANG) != move->mover)
         return;
     move->mover = 0;
-    if (keeper->is_cut || keeper->life.process < 0)
+    if (keeper_is_ending(keeper) || keeper->life.process < 0)
         return;
     if (!move->departure->may_be_offered)
         run_here(keeper);
@@ -277,10 +269,12 @@ static void on_received(int done, short what, void *context)
         text_init(&arrival->why, arrival->why_bytes, sizeof(arrival->why_bytes));
         text_fail(&arrival->why, move->cancel_code, "%s", move->cancelled);
     }
-    if (result != NULL && !keeper->is_cut && keeper_life_is_alive(keeper))
+    if (result != NULL && !keeper_is_ending(keeper) && keeper_life_is_alive(keeper))
         take_disks(keeper, &move->hand_over);
     else
-        keeper_cut(keeper);
+        keeper_cut(keeper, END_POWER_OFF);
+    if (move->arrival != NULL)
+        keeper_tell(keeper, ON_ACTIVITY, ACTIVITY_INCOMING);
     keeper_hear_received(keeper);
 }
 
@@ -297,12 +291,10 @@ void keeper_move_expect(struct keeper *keeper)
 void keeper_move_receive(struct keeper *keeper)
 {
     struct keeper_move *move = &keeper->move;
-    int done = eventfd(0, EFD_CLOEXEC);
     begin(keeper);
     keeper_move_expect(keeper);
-    move->received = event_new(keeper->base, done, EV_READ, on_received, keeper);
-    CHECK(done >= 0 && move->received != NULL && event_add(move->received, NULL) == 0 &&
-          pthread_create(&move->receiver, NULL, receive, keeper) == 0);
+    move->received = keeper_watch(keeper, keeper->base, eventfd(0, EFD_CLOEXEC), on_received);
+    CHECK(pthread_create(&move->receiver, NULL, receive, keeper) == 0);
 }
 
 void keeper_move_refuse(struct keeper *keeper, const struct text *why)
@@ -342,13 +334,12 @@ static void describe(const struct keeper *keeper, struct manifest *manifest)
     manifest->plugged_bytes = keeper->memory[VIRTIO_MEM_PLUGGED];
 }
 
-static bool can_do(struct keeper *keeper, const struct departure_wish *wish)
+static bool can_do(struct keeper *keeper, const struct departure_wish *wish, const char **answer)
 {
     const struct engine *engine = keeper->life.engine;
     const struct machine_options *machine = &keeper->vm->machine;
     bool needs_lun = wish->is_through_lun || wish->if_busy == DEPARTURE_THROUGH_LUN;
-    struct text why;
-    text_init(&why, keeper->why, sizeof(keeper->why));
+    struct text why = keeper_answer(keeper, answer);
     return engine_can_with_vm(engine, keeper->vm, ENGINE_MOVES, &why) &&
            (wish->stream_count <= 1 ||
             engine_can(engine, machine, ENGINE_PARALLEL_STREAMS, &why)) &&
@@ -358,10 +349,11 @@ static bool can_do(struct keeper *keeper, const struct departure_wish *wish)
 
 int keeper_move_check(struct keeper *keeper, const char **why)
 {
-    *why = keeper->is_held ? "the VM is paused because a disk is unavailable or out of space"
-                           : keeper_devices_find_hindrance(keeper);
+    bool is_held = keeper_get_core(keeper).pause == PAUSE_FOR_DISK;
+    *why = is_held ? "the VM is paused because a disk is unavailable or out of space"
+                   : keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
-        return keeper->is_held ? -CODE_VM_PAUSED : -CODE_BUSY;
+        return is_held ? -CODE_VM_PAUSED : -CODE_BUSY;
     *why = keeper_nvram_find_hindrance(keeper);
     return *why != NULL ? -CODE_NVRAM : keeper_description_check(keeper, why);
 }
@@ -392,12 +384,15 @@ int keeper_move_fork(struct keeper *keeper, const struct departure_wish *wish,
 static int depart(struct keeper *keeper, const struct departure_wish *wish, const char **why)
 {
     struct keeper_move *move = &keeper->move;
-    *why = keeper->why;
-    int result = can_do(keeper, wish) ? keeper_move_check(keeper, why) : -CODE_UNSUPPORTED;
+    int result = can_do(keeper, wish, why) ? keeper_move_check(keeper, why) : -CODE_UNSUPPORTED;
+    if (result == 0)
+        result = keeper_ask(keeper, ON_ACTIVITY, ACTIVITY_OUTGOING, why);
     if (result == 0)
         result = keeper_move_fork(keeper, wish, &move->departure, &move->mover, why);
-    if (result != 0)
+    if (result != 0) {
+        keeper_tell(keeper, ON_ACTIVITY, ACTIVITY_NONE);
         return result;
+    }
     choose_ticket(move);
     begin(keeper);
     return KEEPER_MOVE_ANSWER;
@@ -445,7 +440,7 @@ int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const c
 int keeper_save(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     const struct departure_wish wish = wish_of(DEPARTURE_SAVES, arguments);
-    keeper_outcome_request_stop(keeper);
+    keeper_tell(keeper, ON_STOP_REQUEST, 0);
     return depart(keeper, &wish, why);
 }
 
@@ -471,7 +466,7 @@ int keeper_cancel(struct keeper *keeper, struct json_object **result, const char
     if (keeper_move_is_receiving(&keeper->move) && !keeper->move.arrival->is_live) {
         keeper->move.cancelled = "cancelled; the saved state is kept";
         keeper->move.cancel_code = CODE_CANCELLED;
-        keeper_cut(keeper);
+        keeper_cut(keeper, END_POWER_OFF);
         return 0;
     }
     if (keeper->move.departure == NULL)

@@ -33,7 +33,6 @@ struct keeper_move {
     uint64_t began_ns;     // CLOCK_MONOTONIC
     const char *cancelled; // why; NULL: it was not
     int cancel_code;
-    bool has_left; // that is why it ends
 };
 
 static inline bool keeper_move_is_under_way(const struct keeper_move *move)

@@ -37,14 +37,9 @@ static bool move(struct vm *vm, const char *name, const char *wish, struct text 
 int keeper_set_network(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     const char *name = json_string(arguments, "name"), *network = json_string(arguments, "network");
-    struct text text;
     *why = "expected the arguments name (a NIC's MAC address or bridge) and network";
     if (name == NULL || network == NULL)
         return -CODE_REQUEST;
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
-        return -CODE_BUSY;
-    *why = keeper->why;
-    text_init(&text, keeper->why, sizeof(keeper->why));
+    struct text text = keeper_answer(keeper, why);
     return move(keeper->vm, name, network, &text) ? 0 : -code_or(&text, CODE_CHANGE);
 }

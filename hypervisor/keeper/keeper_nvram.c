@@ -92,9 +92,8 @@ static void report_success(struct keeper_nvram *nvram)
 
 static bool may_write(const struct keeper *keeper)
 {
-    const struct keeper_move *move = &keeper->move;
-    const struct departure *departure = move->departure;
-    return keeper->started < 0 && !move->has_left && !keeper_is_standby(keeper) &&
+    const struct departure *departure = keeper->move.departure;
+    return keeper->started < 0 && !keeper_has_left(keeper) && !keeper_is_standby(keeper) &&
            keeper->primary.state != PRIMARY_DECIDING &&
            (departure == NULL || !(departure->leaves_nvram || departure->may_be_offered));
 }
@@ -221,16 +220,15 @@ int keeper_nvram_flush(struct keeper *keeper, struct json_object **result, const
 // A guest that never stops writing does so when it is frozen.
 const char *keeper_nvram_find_hindrance(struct keeper *keeper)
 {
-    struct text why;
-    for (unsigned kind = 0; kind < NVRAM_KINDS; kind++) {
+    const char *hindrance = NULL;
+    for (unsigned kind = 0; kind < NVRAM_KINDS && hindrance == NULL; kind++) {
         const struct keeper_nvram *nvram = &keeper->nvram[kind];
         if (nvram->error == 0 || nvram->error == EAGAIN)
             continue;
-        text_init(&why, keeper->why, sizeof(keeper->why));
+        struct text why = keeper_answer(keeper, &hindrance);
         describe_error(nvram, &why);
-        return keeper->why;
     }
-    return NULL;
+    return hindrance;
 }
 
 // --- the start -----------------------------------------------------------------------------------

@@ -65,11 +65,11 @@ static void follow_screen(struct keeper *keeper, const struct machine_options *f
         machine->files[MACHINE_FILE_INPUT] = former->files[MACHINE_FILE_INPUT];
         return;
     }
-    side_loop_enter(keeper->deputy.loop);
+    side_loop_enter(keeper->shell.loop);
     keeper_screen_close(keeper);
     if (!keeper_screen_open(keeper)) // it has logged the cause
         keeper_screen_close(keeper);
-    side_loop_leave(keeper->deputy.loop);
+    side_loop_leave(keeper->shell.loop);
 }
 
 // Both have the same NICs.

@@ -8,7 +8,6 @@
 #include <sys/wait.h>
 #include <time.h>
 
-#include "base/check.h"
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "fs/protocol/mount_health.h"
@@ -19,7 +18,7 @@
 #include "hypervisor/vm/log/vm_log.h"
 
 enum {
-    TICK_US = 100000,
+    TICK_MS = 100,
     MOVER_SILENT_MS = 5000, // beyond three of its timeouts
     PROBE_MS = 500,
     FENCE_SPARE_MS = 60000, // a majority that has not fenced this host by then is itself down
@@ -66,7 +65,7 @@ static void turn_off(struct keeper *keeper)
     struct keeper_primary *primary = &keeper->primary;
     TEXT(why, sizeof(primary->departure->why));
     describe_end(primary, &why);
-    event_free(primary->timer);
+    keeper_stop_timer(&primary->timer);
     hand_over_deinit(&primary->renewal);
     munmap(primary->departure, sizeof(*primary->departure));
     primary->departure = NULL;
@@ -103,9 +102,8 @@ static void continue_alone(struct keeper *keeper)
 static void leave_to_standby(struct keeper *keeper)
 {
     TEXT(ignored, 1); // the export then offers the disk itself
-    keeper->move.has_left = keeper->primary.fails_over = true;
-    keeper->begins = false;
-    keeper_cut(keeper);
+    keeper->primary.fails_over = true;
+    keeper_cut(keeper, END_LEFT);
     keeper_nvram_await_writers(keeper);
     hand_over_offer(&keeper->primary.renewal, &ignored);
     vm_log("the VM is left to its standby on %s", keeper->primary.departure->wish.name);
@@ -165,8 +163,8 @@ void keeper_primary_hear_child(struct keeper *keeper)
     // Before the gate is closed, a guest that resets or powers off says nothing either.
     if (!primary->departure->has_lost_process || !primary->departure->may_have_gone)
         event_active(primary->timer, EV_TIMEOUT, 0);
-    else if (!keeper->is_cut && keeper->life.process > 0) // its end may take seconds
-        keeper_outcome_crash(keeper, RUN_CRASHED, "the VM process died");
+    else if (!keeper_is_ending(keeper) && keeper->life.process > 0) // its end may take seconds
+        keeper_cut(keeper, END_DIED);
 }
 
 static bool can_fail_over(const struct keeper_primary *primary)
@@ -177,8 +175,7 @@ static bool can_fail_over(const struct keeper_primary *primary)
 static void fail_over(struct keeper *keeper)
 {
     keeper->primary.fails_over = true;
-    keeper->begins = false;
-    keeper_cut(keeper);
+    keeper_cut(keeper, END_POWER_OFF);
 }
 
 static bool is_served(const struct keeper *keeper, unsigned index)
@@ -210,9 +207,9 @@ void keeper_primary_hear_trouble(struct keeper *keeper)
 
 static bool has_crashed(const struct keeper *keeper)
 {
-    if (keeper->outcome.reason != NULL)
-        return keeper->outcome.end == RUN_CRASHED;
-    return !keeper->is_cut && keeper->status != 0 && keeper->status != LIFE_RESET;
+    const struct keeper_core core = keeper_get_core(keeper);
+    return keeper_end_is_final(core.end) &&
+           keeper_core_judge(&core, clock_now_ms(CLOCK_MONOTONIC)).end == RUN_CRASHED;
 }
 
 void keeper_primary_end(struct keeper *keeper)
@@ -263,7 +260,7 @@ static void on_tick(int none, short what, void *context)
     struct keeper *keeper = context;
     struct keeper_primary *primary = &keeper->primary;
     (void)none, (void)what;
-    if (keeper->life.process > 0 && (keeper->is_cut || !keeper_life_is_alive(keeper)))
+    if (keeper->life.process > 0 && (keeper_is_ending(keeper) || !keeper_life_is_alive(keeper)))
         return; // keeper_primary_end follows
     if (primary->state == PRIMARY_DECIDING)
         decide(keeper);
@@ -318,15 +315,13 @@ int keeper_primary_start(struct keeper *keeper, struct json_object *arguments, c
 {
     struct keeper_primary *primary = &keeper->primary;
     struct departure_wish wish;
-    struct text text;
     *why = "expected the argument name (a node); timeout_ms must be from 100 to 20000";
     if (!read_wish(arguments, &wish))
         return -EINVAL;
     int result = keeper_move_check(keeper, why);
     if (result != 0)
         return result;
-    *why = keeper->why;
-    text_init(&text, keeper->why, sizeof(keeper->why));
+    struct text text = keeper_answer(keeper, why);
     result = prepare(keeper, &wish, &text)
                  ? keeper_move_fork(keeper, &wish, &primary->departure, &primary->mover, why)
                  : -code_or(&text, CODE_STANDBY);
@@ -336,9 +331,7 @@ int keeper_primary_start(struct keeper *keeper, struct json_object *arguments, c
     }
     primary->cancelled = NULL;
     primary->has_yielded = false;
-    primary->timer = event_new(keeper->base, -1, EV_PERSIST, on_tick, keeper);
-    CHECK(primary->timer != NULL &&
-          event_add(primary->timer, &(struct timeval){.tv_usec = TICK_US}) == 0);
+    keeper_start_timer(keeper, &primary->timer, TICK_MS, on_tick);
     set_state(keeper, PRIMARY_COPYING);
     return KEEPER_PRIMARY_READY;
 }
@@ -361,28 +354,27 @@ int keeper_primary_fail_over(struct keeper *keeper, struct json_object **result,
     return 0;
 }
 
-int keeper_primary_query(struct keeper *keeper, struct json_object **result, const char **why)
+struct json_object *keeper_primary_describe(const struct keeper *keeper)
 {
     static const struct epoch_figures none;
     const struct keeper_primary *primary = &keeper->primary;
     const struct departure *departure = primary->departure;
-    (void)why;
-    *result = json_object_new_object();
-    json_add_text(*result, "state",
+    struct json_object *result = json_object_new_object();
+    json_add_text(result, "state",
                   keeper_is_standby(keeper) ? "standby" : state_names[primary->state]);
-    json_add_signed(*result, "since_s", primary->since_s);
+    json_add_signed(result, "since_s", primary->since_s);
     if (keeper_is_standby(keeper))
-        json_add_flag(*result, "has_link", keeper->standby.follower != 0);
+        json_add_flag(result, "has_link", keeper->standby.follower != 0);
     if (departure != NULL)
-        json_add_text(*result, "standby", departure->wish.name);
+        json_add_text(result, "standby", departure->wish.name);
     if (departure != NULL && primary->state == PRIMARY_COPYING)
-        json_add_number(*result, "left_bytes", departure->left_bytes);
+        json_add_number(result, "left_bytes", departure->left_bytes);
     if (departure == NULL && clock_now_ms(CLOCK_MONOTONIC) < primary->awaited_until_ms)
-        json_add_text(*result, "awaited", primary->awaited);
-    json_add_number(*result, "copied_bytes", departure != NULL ? departure->copied_bytes : 0);
-    epoch_figures_to_json(departure != NULL ? &departure->epochs : &none, *result);
-    json_add_number(*result, "losses", primary->loss_count);
+        json_add_text(result, "awaited", primary->awaited);
+    json_add_number(result, "copied_bytes", departure != NULL ? departure->copied_bytes : 0);
+    epoch_figures_to_json(departure != NULL ? &departure->epochs : &none, result);
+    json_add_number(result, "losses", primary->loss_count);
     if (primary->loss_count > 0)
-        json_add_text(*result, "last_loss", primary->last_loss);
-    return 0;
+        json_add_text(result, "last_loss", primary->last_loss);
+    return result;
 }

@@ -41,7 +41,7 @@ struct keeper_primary {
 int keeper_primary_start(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_primary_stop(struct keeper *keeper, struct json_object **result, const char **why);
 int keeper_primary_fail_over(struct keeper *keeper, struct json_object **result, const char **why);
-int keeper_primary_query(struct keeper *keeper, struct json_object **result, const char **why);
+struct json_object *keeper_primary_describe(const struct keeper *keeper); // query-ft; the caller's
 
 void keeper_primary_hear_child(struct keeper *keeper);   // SIGCHLD
 void keeper_primary_hear_trouble(struct keeper *keeper); // REPORT_DISK_GONE

@@ -11,17 +11,17 @@ struct keeper;
 
 struct keeper_pulse {
     bool is_awaited;
-    unsigned seconds;      // since the order if an answer is awaited, else since the answer
-    const char *published; // the status; NULL: it is due again
+    unsigned seconds; // since the order if an answer is awaited, else since the answer
+    bool is_due;      // the status file is written even if nothing has changed
 };
 
 // Once a second. True if the answer to the next order will renew the status soon enough.
 bool keeper_pulse_tick(struct keeper *keeper);
 // REPORT_ALIVE, or a new life.
 void keeper_pulse_hear(struct keeper *keeper);
-// Writes `status`, which is from keeper_pulse_describe, if it has changed or a tick has passed.
-void keeper_pulse_publish(struct keeper *keeper, struct json_object *status);
-// The answer to query-status, the caller's, without what the second adds. That is for any thread.
+// What the main thread knows of the status; the caller's.
 struct json_object *keeper_pulse_describe(const struct keeper *keeper);
-void keeper_pulse_add_freeze(const struct keeper *keeper, struct json_object *status);
-void keeper_pulse_add_pending(struct json_object *status, const char *name);
+// For either thread: query-status, as a handler of control_socket_config. The second writes its
+// answer to the status file if that has changed, or `is_due`.
+int keeper_pulse_query(struct keeper *keeper, struct json_object **result, const char **why);
+void keeper_pulse_write(struct keeper *keeper, bool is_due);

@@ -163,8 +163,9 @@ int keeper_screen_query(struct keeper *keeper, struct json_object **result, cons
     json_add_flag(*result, "enabled", keeper->screen != NULL);
     if (keeper->screen == NULL)
         return 0;
-    const struct keeper_view view = keeper_deputy_get_view(keeper);
-    text_add(&path, "%s/%s", view.folder, socket_name(true));
+    char folder[VM_RUN_PATH_BYTES];
+    keeper_get_folder(keeper, folder);
+    text_add(&path, "%s/%s", folder, socket_name(true));
     json_add_text(*result, "family", "unix");
     json_add_text(*result, "host", path.bytes);
     json_add_text(*result, "auth", "none");
@@ -223,14 +224,12 @@ int keeper_screen_send_key(struct keeper *keeper, struct json_object *arguments,
     if (screen == NULL || ms < 0 || ms > HOLD_MS_MAX ||
         !read_chord(json_object_object_get(arguments, "keys"), &chord))
         return -EINVAL;
-    side_loop_enter(screen->loop);
     release_held(-1, 0, screen);
     screen->held = chord;
     CHECK(event_add(screen->hold_timer, &(struct timeval){ms / 1000, ms % 1000 * 1000}) == 0);
     bool is_sent = true;
     for (unsigned i = 0; i < chord.count && is_sent; i++)
         is_sent = send_input(screen, SCREEN_KEY_DOWN, chord.keys[i]);
-    side_loop_leave(screen->loop);
     *why = "the VM process does not respond";
     return is_sent ? 0 : -EIO;
 }
@@ -249,10 +248,10 @@ static bool listen_at(struct keeper *keeper, bool is_vnc)
         return false;
     }
     *listener = (struct entry){.screen = keeper->screen, .is_vnc = is_vnc};
-    side_loop_enter(keeper->deputy.loop);
-    watch(listener, is_vnc ? keeper->base : side_loop_get_base(keeper->deputy.loop), socket,
+    side_loop_enter(keeper->shell.loop);
+    watch(listener, is_vnc ? keeper->base : side_loop_get_base(keeper->shell.loop), socket,
           on_connection);
-    side_loop_leave(keeper->deputy.loop);
+    side_loop_leave(keeper->shell.loop);
     return true;
 }
 
@@ -272,7 +271,7 @@ bool keeper_screen_open(struct keeper *keeper)
         return true;
     struct keeper_screen *screen = keeper->screen = memory_new(sizeof(*screen));
     find_node(screen);
-    screen->loop = keeper->deputy.loop;
+    screen->loop = keeper->shell.loop;
     screen->hold_timer = evtimer_new(side_loop_get_base(screen->loop), release_held, screen);
     screen->release_timer = evtimer_new(side_loop_get_base(screen->loop), release_all, screen);
     CHECK(screen->hold_timer != NULL && screen->release_timer != NULL);
@@ -300,7 +299,7 @@ void keeper_screen_close(struct keeper *keeper)
     struct keeper_screen *screen = keeper->screen;
     if (screen == NULL)
         return;
-    side_loop_enter(keeper->deputy.loop);
+    side_loop_enter(keeper->shell.loop);
     stop_listening(keeper->vm, &screen->listeners[false]);
     stop_listening(keeper->vm, &screen->listeners[true]);
     for (unsigned i = 0; i < KEEPER_SCREEN_VIEWERS_MAX; i++) {
@@ -312,5 +311,5 @@ void keeper_screen_close(struct keeper *keeper)
     screen_files_close(&screen->files);
     free(screen);
     keeper->screen = NULL;
-    side_loop_leave(keeper->deputy.loop);
+    side_loop_leave(keeper->shell.loop);
 }

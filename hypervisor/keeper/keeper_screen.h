@@ -7,7 +7,7 @@
 //   screen   each connection gets the readers' two descriptors, and is kept while they are used
 //
 // When a connection ends, the keys and buttons are released. All but the start of lunvm-vnc runs on
-// the deputy's thread (keeper_deputy.h).
+// the control thread (keeper_shell.h).
 #pragma once
 
 #include <stdbool.h>
@@ -21,6 +21,6 @@ enum { KEEPER_SCREEN_VIEWERS_MAX = 16 };
 bool keeper_screen_open(struct keeper *keeper);
 void keeper_screen_close(struct keeper *keeper);
 
-// The QMP commands query-vnc and send-key, for either thread.
+// The QMP commands query-vnc and send-key, inside the control thread's loop.
 int keeper_screen_query(struct keeper *keeper, struct json_object **result, const char **why);
 int keeper_screen_send_key(struct keeper *keeper, struct json_object *arguments, const char **why);

@@ -140,16 +140,11 @@ static int change(struct keeper *keeper, struct json_object *changes, struct jso
                   const char **why)
 {
     static struct vm changed;
-    struct text problem;
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
-        return -CODE_BUSY;
-    *why = keeper->why;
-    text_init(&problem, keeper->why, sizeof(keeper->why));
+    struct text problem = keeper_answer(keeper, why);
     if (!vm_changes_apply(&changed, keeper->vm, changes, &problem))
         return -CODE_REQUEST;
     if (pending != NULL && json_object_equal(pending, changed.pending) == 0) {
-        struct json_object *copy = NULL; // the request is also the deputy's
+        struct json_object *copy = NULL; // the request is also the control thread's
         json_object_deep_copy(pending, &copy, NULL);
         vm_pending_replace(&changed, copy);
         *changed.pending_problem = '\0';
@@ -187,13 +182,22 @@ int keeper_settings_set(struct keeper *keeper, struct json_object *arguments, co
     return change(keeper, changes, pending, why);
 }
 
+static int change_one(struct keeper *keeper, const char *member, const char *value,
+                      const char **why)
+{
+    CLEANUP_JSON struct json_object *changes = json_object_new_object();
+    json_add_text(changes, member, value);
+    return value != NULL ? change(keeper, changes, NULL, why) : -EINVAL;
+}
+
 int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *shares = json_text_or(arguments, "shares", NULL);
-    CLEANUP_JSON struct json_object *changes = json_object_new_object();
     *why = "expected the argument shares: " VALUE_SHARES_CHOICES;
-    if (shares == NULL)
-        return -EINVAL;
-    json_add_text(changes, "disk_shares", shares);
-    return change(keeper, changes, NULL, why);
+    return change_one(keeper, "disk_shares", json_text_or(arguments, "shares", NULL), why);
+}
+
+int keeper_host_shutdown_set(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    *why = "expected the argument policy: " VM_HOST_SHUTDOWN_CHOICES;
+    return change_one(keeper, "on_host_shutdown", json_text_or(arguments, "policy", NULL), why);
 }

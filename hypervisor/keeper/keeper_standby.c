@@ -8,7 +8,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/link/link.h"
@@ -17,36 +16,21 @@
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-enum { ASK_EVERY_US = 100000, LOCK_EVERY_S = 5 };
-
-static void stop_timer(struct keeper_standby *standby)
-{
-    if (standby->timer != NULL)
-        event_free(standby->timer);
-    standby->timer = NULL;
-}
-
-static void start_timer(struct keeper *keeper, event_callback_fn call, struct timeval every)
-{
-    struct keeper_standby *standby = &keeper->standby;
-    stop_timer(standby);
-    standby->timer = event_new(keeper->base, -1, EV_PERSIST, call, keeper);
-    CHECK(standby->timer != NULL && event_add(standby->timer, &every) == 0);
-}
+enum { ASK_EVERY_MS = 100, LOCK_EVERY_MS = 5000 };
 
 static void give_up(struct keeper *keeper, const char *reason)
 {
     struct text *why = &keeper->move.arrival->why;
     if (why->length == 0)
         text_fail(why, CODE_STANDBY, "the standby ends: %s", reason);
-    stop_timer(&keeper->standby);
-    keeper_cut(keeper);
+    keeper_stop_timer(&keeper->standby.timer);
+    keeper_cut(keeper, END_POWER_OFF);
 }
 
 // The primary may have saved UEFI variables of a later epoch.
 static void take_over(struct keeper *keeper)
 {
-    stop_timer(&keeper->standby);
+    keeper_stop_timer(&keeper->standby.timer);
     keeper_nvram_save_again(keeper);
     keeper_order(keeper, ORDER_STAY, 0);
     unlinkat(keeper->vm->here, VM_RUN_STANDBY, 0);
@@ -60,7 +44,7 @@ static void ask(int none, short what, void *context)
 {
     struct keeper *keeper = context;
     (void)none, (void)what;
-    if (keeper->is_cut || !keeper_life_is_alive(keeper))
+    if (keeper_is_ending(keeper) || !keeper_life_is_alive(keeper))
         return;
     enum hand_over_outcome outcome = hand_over_succeed(&keeper->move.hand_over);
     if (outcome == HAND_OVER_OURS)
@@ -81,7 +65,7 @@ void keeper_standby_hear_child(struct keeper *keeper)
         give_up(keeper, "it has no checkpoint");
         return;
     }
-    start_timer(keeper, ask, (struct timeval){.tv_usec = ASK_EVERY_US});
+    keeper_start_timer(keeper, &standby->timer, ASK_EVERY_MS, ask);
     event_active(standby->timer, EV_TIMEOUT, 0);
 }
 
@@ -123,7 +107,7 @@ void keeper_standby_begin(struct keeper *keeper)
     }
     keeper->standby.follower = follower;
     link_close(&arrival->from);
-    start_timer(keeper, check_lock, (struct timeval){.tv_sec = LOCK_EVERY_S});
+    keeper_start_timer(keeper, &keeper->standby.timer, LOCK_EVERY_MS, check_lock);
     keeper_tell_started(keeper);
 }
 
@@ -134,7 +118,7 @@ void keeper_standby_end(struct keeper *keeper)
         return;
     // A VM process that has refused the VM has told the follower why, which passes that on. After
     // any other end the follower would confirm checkpoints that nobody can run.
-    bool has_refused = !keeper->is_cut && WIFEXITED(keeper->waited);
+    bool has_refused = keeper_get_core(keeper).end == END_DIED && WIFEXITED(keeper->waited);
     if (standby->follower != 0 && !has_refused)
         kill(standby->follower, SIGKILL);
     if (standby->follower != 0)

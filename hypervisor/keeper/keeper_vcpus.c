@@ -53,17 +53,12 @@ int keeper_vcpus_set(struct keeper *keeper, struct json_object *arguments, const
     struct vm *vm = keeper->vm;
     unsigned before = vm->machine.vcpu_count;
     int64_t count = json_object_is_type(value, json_type_int) ? json_object_get_int64(value) : 0;
-    struct text problem;
     *why = "expected the argument count: the number of vCPUs";
     if (count < 1)
         return -EINVAL;
-    *why = keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
-        return -CODE_BUSY;
     if (count == before)
         return 0;
-    *why = keeper->why;
-    text_init(&problem, keeper->why, sizeof(keeper->why));
+    struct text problem = keeper_answer(keeper, why);
     if (!check_count(&vm->machine, count, &problem) ||
         !store_count(vm, (unsigned)count, &problem)) {
         vm->machine.vcpu_count = before;

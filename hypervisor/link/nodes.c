@@ -14,11 +14,16 @@
 
 #define NOT_RUNNING "cannot read the node list: corosync is not running on this host"
 
+// libqb reports a socket that nobody serves as one of these two.
 static void explain_unreachable(cs_error_t error, struct text *why)
 {
-    text_fail(why, error == CS_ERR_ACCESS ? CODE_PERMISSION : CODE_NO_CLUSTER, "%s",
-              error == CS_ERR_ACCESS ? "cannot ask corosync: permission denied: run as root"
-                                     : NOT_RUNNING);
+    if (error == CS_ERR_LIBRARY || error == CS_ERR_NOT_EXIST)
+        text_fail(why, CODE_NO_CLUSTER, NOT_RUNNING);
+    else if (error == CS_ERR_ACCESS)
+        text_fail(why, CODE_PERMISSION, "cannot ask corosync: permission denied: run as root");
+    else
+        text_fail(why, CODE_HOST_SILENT, "cannot read the node list from corosync (its error %d)",
+                  error != CS_OK ? error : CS_ERR_NOT_EXIST);
 }
 
 static void get_addresses(cmap_handle_t cmap, unsigned index, struct node *node)
@@ -60,6 +65,17 @@ bool nodes_read(struct nodes *nodes, struct text *why)
     if (nodes->own >= nodes->count)
         explain_unreachable(error, why);
     return nodes->own < nodes->count;
+}
+
+bool nodes_read_if_running(struct nodes *nodes, struct text *why)
+{
+    TEXT(problem, NODE_TEXT_BYTES);
+    if (nodes_read(nodes, &problem))
+        return true;
+    nodes->count = 0;
+    if (problem.code == CODE_HOST_SILENT)
+        text_fail(why, problem.code, "%s", problem.bytes);
+    return problem.code != CODE_HOST_SILENT;
 }
 
 unsigned nodes_find_host(const struct nodes *nodes, const char *host)

@@ -22,6 +22,8 @@ struct nodes {
 
 // All return false, or NULL, with one sentence in `why`.
 bool nodes_read(struct nodes *nodes, struct text *why);
+// Also succeeds, with no node, if this host runs no corosync or the user is not root.
+bool nodes_read_if_running(struct nodes *nodes, struct text *why);
 const struct node *nodes_find(const struct nodes *nodes, const char *name, struct text *why);
 // Hosts and corosync may know each other with their domains, or without. NODES_MAX: none.
 unsigned nodes_find_host(const struct nodes *nodes, const char *host);

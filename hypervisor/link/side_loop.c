@@ -5,6 +5,7 @@
 #include <event2/event.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <stdbool.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -122,10 +123,4 @@ void side_loop_stop(struct side_loop *loop)
 struct event_base *side_loop_get_base(const struct side_loop *loop)
 {
     return loop->base;
-}
-
-bool side_loop_is_current(const struct side_loop *loop)
-{
-    (void)loop;
-    return is_current;
 }

@@ -7,8 +7,6 @@
 // during each fork(2), so a child inherits no lock of the C library from it.
 #pragma once
 
-#include <stdbool.h>
-
 struct event_base;
 struct side_loop;
 
@@ -17,7 +15,6 @@ struct side_loop *side_loop_start(void);
 // Ends the thread. The events stay, and the caller has them to itself.
 void side_loop_stop(struct side_loop *loop);
 struct event_base *side_loop_get_base(const struct side_loop *loop);
-bool side_loop_is_current(const struct side_loop *loop); // the caller is its thread
 
 // Pairs may be nested. They do nothing on the loop's thread, after its end, and for NULL.
 void side_loop_enter(struct side_loop *loop);

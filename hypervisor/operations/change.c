@@ -20,10 +20,11 @@
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/store/locks.h"
-#include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/vm_changes.h"
+#include "hypervisor/vm/record/disk_owner.h"
+#include "hypervisor/vm/vm_record.h"
 
 enum { PENDING_BYTES_MAX = QMP_REQUEST_BYTES_MAX - 1024 };
 enum { WHY_BYTES = 2 * PATH_MAX, MEMORY_PATIENCE_MS = 5000, MEMORY_LOOK_MS = 100 };
@@ -157,6 +158,25 @@ bool change_tell(const struct vm *vm, const char *command, struct json_object *a
     return false;
 }
 
+bool change_update_disks(const struct vm *vm, struct text *why)
+{
+    TEXT(problem, WHY_BYTES);
+    struct vm_runner runner;
+    if (!change_is_live(vm))
+        return vm_record_update(vm, why);
+    if (change_ask(vm, "update-disks", NULL, NULL, &problem))
+        return true;
+    vm_find_runner(vm, &runner);
+    if (problem.code == CODE_REQUEST) // it has no such command
+        text_fail(why, CODE_UPGRADE_PENDING,
+                  "%s: its supervisor on %s is still of release 0.4.0; migrate the VM, or stop and "
+                  "start it, before you change its disks",
+                  vm->name, runner.node);
+    else
+        text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
+}
+
 static bool tell_supervisor(const struct vm *vm, const struct vm *changed, struct text *why)
 {
     CLEANUP_JSON struct json_object *arguments = json_object_new_object();
@@ -236,7 +256,6 @@ static bool tell_if_admitted(const struct vm *vm, const struct vm *changed,
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     struct store_lock lock = {0};
-    TEXT(ignored, 1); // a full or absent volume has no lock
     if (vm_demand_bytes(changed) == vm_demand_bytes(vm) &&
         vm_reserved_bytes(changed) == vm_reserved_bytes(vm))
         return tell_supervisor(vm, changed, why);
@@ -244,7 +263,7 @@ static bool tell_if_admitted(const struct vm *vm, const struct vm *changed,
         return false;
     if (protection.resource == NULL && !resources_are_enabled(&protection.cib))
         return tell_supervisor(vm, changed, why);
-    store_lock_take(&lock, STORE_LOCK_PLACEMENT, &ignored);
+    store_lock_take_or_warn(&lock, remarks);
     bool is_done = change_with_plan(&protection, vm, changed, remarks, why);
     store_lock_release(&lock);
     return is_done;

@@ -23,6 +23,9 @@ bool change_ask(const struct vm *vm, const char *command, struct json_object *ar
 // The same, and the VM's name begins the sentence.
 bool change_tell(const struct vm *vm, const char *command, struct json_object *arguments,
                  struct text *why);
+// vm_record_update, by the holder of the VM's lock. A change of the disks begins with it, and so is
+// refused while a host or the VM's supervisor is of release 0.4.0.
+bool change_update_disks(const struct vm *vm, struct text *why);
 bool change_is_running(const struct vm *vm);
 // A write of vm.json can fail and yet take effect. So what was prepared for it may be undone only
 // if this finds the description `before` (vm_describe) still stored.

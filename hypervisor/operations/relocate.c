@@ -17,13 +17,13 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
-#include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/rename.h"
-#include "hypervisor/storage/copying/directory_copy.h"
+#include "hypervisor/storage/copying/rounds.h"
 #include "hypervisor/storage/copying/snapshots_copy.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/storage/moving/relocation.h"
@@ -34,13 +34,12 @@
 #include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/files/vm_generation.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/record/earlier_layout.h"
+#include "hypervisor/vm/upgrade_gate.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_labels.h"
-
-enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
 
 struct moving {
     struct vm *vm;
@@ -51,15 +50,8 @@ struct moving {
     struct vm_transfer transfer;
     struct vm_disks disks;
     struct copier copier;
-    struct snapshots_copy snapshots;
     struct directory_copy files;
 };
-
-static bool fail(const char *path, struct text *why)
-{
-    text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
-    return false;
-}
 
 static bool find_volume(const char *path, char volume[PATH_MAX], struct text *why)
 {
@@ -89,7 +81,7 @@ bool relocate_place_on(const struct vm *vm, const char *mount, bool creates, cha
     errno = text.truncated ? ENAMETOOLONG : errno;
     return (!text.truncated &&
             (folder >= 0 || !creates || strchr(target + strlen(mount) + 1, '/') == NULL)) ||
-           fail(target, why);
+           failure_of_errno(why, target);
 }
 
 // --- what moves ----------------------------------------------------------------------------------
@@ -104,11 +96,8 @@ static bool check_no_writer(const struct moving *moving, const struct vm_disk *d
 {
     if (disk->index < 0 && !unused_disk_free(moving->vm, disk->path, moving->why))
         return false;
-    bool is_written = (disk->index < 0 || !moving->is_running) && disk_is_written(disk->path);
-    if (is_written)
-        text_fail(moving->why, CODE_FILE_IN_USE,
-                  "%s: it is exported, or a program has it open for writing", disk->path);
-    return !is_written;
+    return (disk->index >= 0 && moving->is_running) ||
+           disk_check_unwritten(disk->path, moving->why);
 }
 
 // Root is about to copy it into the VM's directory.
@@ -218,7 +207,7 @@ static bool survey(struct moving *moving)
             continue;
         if (path_named_resolve(disk->path, R_OK | W_OK, name) != 0 ||
             (errno = -persistent_id_read_path(name, &id)) != 0)
-            return fail(disk->path, moving->why);
+            return failure_of_errno(moving->why, disk->path);
         json_add_text(moving->files.added, disk->path, disk->member);
         json_add_text(moving->transfer.removed, name, id.text);
     }
@@ -237,72 +226,65 @@ static bool open_stage(struct moving *moving)
         return false;
     bool is_new = path_named_mkdir(stage, 0700) == 0;
     if (!is_new && errno != EEXIST)
-        return fail(stage, moving->why);
-    int folder = moving->snapshots.stage =
+        return failure_of_errno(moving->why, stage);
+    int folder = moving->files.stage =
         path_named_open(stage, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0);
     if (folder < 0 || fstat(folder, &status) != 0)
-        return fail(stage, moving->why);
+        return failure_of_errno(moving->why, stage);
     struct persistent_id found = {.text = ""};
     persistent_id_read(folder, &found);
     // Otherwise a user has made it.
     errno = strcmp(found.text, id.text) == 0 ? 0
             : path_is_root_only(&status)     ? -persistent_id_give(folder, &id)
                                              : EEXIST;
-    return errno == 0 || fail(stage, moving->why);
+    return errno == 0 || failure_of_errno(moving->why, stage);
 }
 
 static bool copy_round(struct moving *moving, bool is_at_rest)
 {
     // The supervisor may have committed the stage for a command that was killed.
     if (access(moving->transfer.stage, F_OK) != 0)
-        return fail(moving->transfer.stage, moving->why);
-    return snapshots_copy_run(&moving->snapshots) &&
-           directory_copy_round(&moving->files, is_at_rest);
+        return failure_of_errno(moving->why, moving->transfer.stage);
+    return snapshots_copy_run(&moving->files) && directory_copy_round(&moving->files, is_at_rest);
 }
 
-// While the rounds get shorter.
-static bool converge(struct moving *moving)
+static bool catch_up(void *context, uint64_t *bytes)
 {
-    uint64_t before, bytes = UINT64_MAX;
-    do {
-        uint64_t start = moving->copier.copied_bytes;
-        before = bytes;
-        if (!copy_round(moving, false))
-            return false;
-        bytes = moving->copier.copied_bytes - start;
-    } while (bytes > LITTLE_BYTES && bytes < before / 10 * 9);
-    if (bytes <= STILL_BEARABLE_BYTES || moving->wish->is_forced)
-        return true;
-    text_fail(
-        moving->why, CODE_TOO_BUSY,
-        "the guest writes as fast as its disks are copied; use --force to suspend its I/O for "
-        "the remaining ");
-    text_add_size(moving->why, bytes);
-    return false;
+    struct moving *moving = context;
+    uint64_t before = moving->copier.copied_bytes;
+    if (!copy_round(moving, false))
+        return false;
+    *bytes = moving->copier.copied_bytes - before;
+    return true;
+}
+
+// A relocation converts no VM, so a site or a supervisor of release 0.4.0 can follow it.
+static bool write_earlier_layout(struct moving *moving, const struct vm *staged)
+{
+    DISK_RECORDS(gathered);
+    json_object_put(vm_disks_gather(moving->vm, &moving->disks, &gathered));
+    for (size_t i = 0; i < gathered.count; i++)
+        gathered.each[i].was_outside = false;
+    CLEANUP_JSON struct json_object *serials = earlier_layout_encode_serials(&gathered);
+    CLEANUP_JSON struct json_object *list = earlier_layout_encode_list(&gathered);
+    return vm_write_record(staged, EARLIER_SERIALS, serials, moving->why) &&
+           vm_write_record(staged, EARLIER_DISK_LIST, list, moving->why);
 }
 
 // All but vm.json, which the holder of the VM's lock writes. `snapshots` is their lock.
-static bool write_records(const struct moving *moving, int snapshots)
+static bool write_records(struct moving *moving, int snapshots)
 {
     CLEANUP_FREE struct vm *staged = memory_new(sizeof(*staged));
-    struct vm_gathered gathered;
     CLEANUP_CLOSE int folder = vm_open(moving->vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    if (folder < 0 || (errno = -file_copy_attributes(folder, moving->snapshots.stage)) != 0)
-        return fail(moving->transfer.stage, moving->why);
-    if ((errno = -annex_remove_orphans(folder, snapshots, moving->snapshots.stage)) != 0)
-        return fail(moving->transfer.stage, moving->why);
+    if (folder < 0 || (errno = -file_copy_attributes(folder, moving->files.stage)) != 0)
+        return failure_of_errno(moving->why, moving->transfer.stage);
+    if ((errno = -annex_remove_orphans(folder, snapshots, moving->files.stage)) != 0)
+        return failure_of_errno(moving->why, moving->transfer.stage);
     if (!vm_find(staged, moving->transfer.stage, moving->why))
         return false;
     staged->origin = moving->vm->origin;
-    if (!vm_disks_gather(moving->vm, &moving->disks, &gathered, moving->why))
-        return false;
-    // A snapshot of the moved VM copies this list.
-    for (unsigned i = 0; i < json_count(gathered.list, "disks"); i++)
-        json_object_object_del(json_element(gathered.list, "disks", i), "outside");
-    bool is_done = vm_write_record(staged, VM_SERIALS, gathered.serials, moving->why) &&
-                   vm_write_record(staged, VM_DISK_LIST, gathered.list, moving->why) &&
+    bool is_done = (!moving->disks.records.is_earlier || write_earlier_layout(moving, staged)) &&
                    vm_transfer_save(&moving->transfer, moving->why);
-    vm_gathered_deinit(&gathered);
     vm_generation_carry(moving->vm, staged);
     return is_done;
 }
@@ -334,6 +316,7 @@ static bool commit_running(struct moving *moving, int snapshots)
     if (!hold_begin(&hold, moving->vm, moving->why))
         return false;
     moving->copier.stop = NULL;
+    moving->copier.make_room = NULL; // the guest would wait for that too
     bool is_ready = is_unchanged(moving) && directory_copy_round(&moving->files, true);
     bool is_done = hold_end(&hold, moving->vm, is_ready ? moving->transfer.volume : NULL,
                             is_ready ? moving->why : &ignored);
@@ -381,7 +364,7 @@ static bool check_target(const struct moving *moving)
     text_copy(parent, sizeof(parent), target);
     errno = EEXIST;
     if (strcmp(target, moving->vm->directory) != 0 && lstat(target, &status) == 0)
-        return fail(target, moving->why);
+        return failure_of_errno(moving->why, target);
     if (vm_inside(moving->vm, target) == NULL && strstr(target, "/.") == NULL)
         return rename_check_name(moving->vm, target, moving->why) &&
                disk_exports_can_serve(dirname(parent), moving->why);
@@ -417,7 +400,7 @@ static void tidy_in_place(const struct vm *vm)
 static bool copy_and_commit(struct moving *moving)
 {
     struct vm *vm = moving->vm;
-    TEXT(ignored, 1); // the stage gets them in any case
+    uint64_t bytes;
     if (is_in_place(moving)) {
         tidy_in_place(vm);
         return true;
@@ -425,10 +408,14 @@ static bool copy_and_commit(struct moving *moving)
     if (!standby_check_none(vm, "move it", moving->why) || !take(moving) ||
         !jobs_check_folders(vm, moving->wish->target, moving->why) ||
         !vm_uses_check_unshared(vm, moving->why) || !vm_disks_return_all(vm, moving->why) ||
-        !survey(moving) || !jobs_prepare(vm, moving->why) || !open_stage(moving))
+        !survey(moving) || !jobs_prepare(vm, moving->why) ||
+        (!moving->disks.records.is_earlier &&
+         !upgrade_gate_check(moving->transfer.volume, moving->why)) ||
+        !open_stage(moving))
         return false;
-    disk_serials_record(vm, &ignored);
-    return (moving->is_running ? converge(moving) : snapshots_copy_run(&moving->snapshots)) &&
+    return (moving->is_running
+                ? rounds_converge(catch_up, moving, moving->wish->is_forced, &bytes, moving->why)
+                : snapshots_copy_run(&moving->files)) &&
            commit(moving);
 }
 
@@ -437,7 +424,7 @@ static bool drop_other_stage(const struct moving *moving)
 {
     static struct vm_transfer earlier;
     const struct vm_transfer *transfer = &moving->transfer;
-    TEXT(ignored, 1); // most moves have no earlier record
+    TEXT(ignored, 1); // taking the lock has refused a record that cannot be read
     earlier = (struct vm_transfer){.has_arrived = false};
     bool is_other = vm_transfer_load(&earlier, transfer->volume, transfer->id, &ignored) &&
                     strcmp(earlier.stage, transfer->stage) != 0;
@@ -448,17 +435,15 @@ static bool drop_other_stage(const struct moving *moving)
 bool relocate_run(struct vm *vm, const struct relocate_wish *wish, struct relocate_result *result,
                   struct text *why)
 {
-    static const char *const skipped[] = {VM_LOCK,       VM_DESCRIPTION, VM_SERIALS, VM_DISK_LIST,
-                                          VM_GENERATION, VM_SPOOL,       NULL};
+    static const char *const skipped[] = {
+        VM_LOCK, VM_DESCRIPTION, EARLIER_SERIALS, EARLIER_DISK_LIST, VM_GENERATION, VM_SPOOL, NULL};
     CLEANUP_FREE struct moving *moving = memory_new(sizeof(*moving));
     char volume[PATH_MAX];
     struct persistent_id id;
     *moving = (struct moving){.vm = vm, .wish = wish, .result = result, .why = why};
-    moving->copier.stop = wish->stop;
-    moving->snapshots =
-        (struct snapshots_copy){.vm = vm, .stage = -1, .copier = &moving->copier, .why = why};
-    moving->files = (struct directory_copy){.snapshots = &moving->snapshots, .skipped = skipped};
-    progress_init(&moving->copier.progress);
+    moving->files = (struct directory_copy){
+        .vm = vm, .stage = -1, .copier = &moving->copier, .why = why, .skipped = skipped};
+    rounds_init_copier(&moving->copier, moving->transfer.volume, wish->stop);
     descriptors_reserve(1); // raises the limit: each file has a clone
     if (!find_volume(vm->directory, volume, why) || !find_volume(wish->target, volume, why) ||
         !check_target(moving) || !vm_id_read(vm, &id, why))
@@ -470,11 +455,8 @@ bool relocate_run(struct vm *vm, const struct relocate_wish *wish, struct reloca
         vm_transfer_init(&moving->transfer, volume, id.text, vm->directory, wish->target, why) &&
         drop_other_stage(moving) && copy_and_commit(moving);
     result->copied_bytes = moving->copier.copied_bytes;
-    result->has_stage = moving->snapshots.stage >= 0;
+    result->has_stage = moving->files.stage >= 0;
     directory_copy_deinit(&moving->files);
-    json_object_put(moving->files.added);
-    paths_deinit(&moving->snapshots.bases);
-    cleanup_close_descriptor(&moving->snapshots.stage);
     vm_disks_deinit(&moving->disks);
     vm_transfer_deinit(&moving->transfer);
     if (is_done)

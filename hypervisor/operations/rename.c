@@ -129,11 +129,11 @@ static bool rename_directory(struct vm *vm, const char *target, struct vm_job *j
         !(is_running ? hold_check_supervisor(vm, why) : take(vm, why)) ||
         !vm_uses_check_unshared(vm, why) || !(stays_in_folder || rename_check_reachable(vm, why)) ||
         !jobs_prepare(vm, why) || !vm_disks_return_all(vm, why) ||
+        !rename_begin(job, VM_JOB_RENAME, vm, target, skips_ha, why) ||
         !name_lock_acquire(&lock, target, why))
         return false;
-    bool is_done =
-        note_rename(vm, why) && rename_begin(job, VM_JOB_RENAME, vm, target, skips_ha, why) &&
-        (is_running ? rename_running(vm, target, why) : relocation_rename(vm, target, why));
+    bool is_done = note_rename(vm, why) && (is_running ? rename_running(vm, target, why)
+                                                       : relocation_rename(vm, target, why));
     name_lock_release(&lock);
     return is_done;
 }

@@ -8,7 +8,6 @@
 
 #include "base/check.h"
 #include "base/cli/cli.h"
-#include "base/host/child.h"
 #include "base/host/progress.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/command_warning.h"
@@ -21,7 +20,7 @@
 enum { SENTENCES_BYTES = 4 * PATH_MAX, RESULT_BYTES_MAX = 64 };
 
 // In memory that the child shares.
-struct outcome {
+struct subcommand_outcome {
     bool has_ended, is_done;
     struct text errors, problems;
     char error_bytes[SENTENCES_BYTES], problem_bytes[SENTENCES_BYTES];
@@ -30,7 +29,7 @@ struct outcome {
 
 static void take_remark(void *context, enum remark_kind kind, int code, const char *sentence)
 {
-    struct outcome *outcome = context;
+    struct subcommand_outcome *outcome = context;
     if (kind == REMARK_NOTE || kind == REMARK_HINT)
         return;
     if (kind == REMARK_CAUSE) {
@@ -60,16 +59,19 @@ static bool work_on_vm(const struct subcommand *subcommand, const struct remarks
 {
     struct vm vm;
     char directory[PATH_MAX];
+    VM_JOB(job);
     if (!vm_name_resolve(subcommand->vm, NULL, directory, why))
         return failure_or(why, CODE_CHANGE);
-    if (!target_load(&vm, directory, subcommand->vm, why))
+    if (!(subcommand->is_urgent ? target_load(&vm, directory, subcommand->vm, why)
+                                : target_take(&vm, &job, directory, subcommand->vm, why)))
         return false;
     bool is_done = subcommand->work(&vm, subcommand->context, remarks, why);
-    vm_unload(&vm);
+    target_release(&vm, &job);
     return is_done;
 }
 
-_Noreturn static void run_child(const struct subcommand *subcommand, struct outcome *outcome)
+_Noreturn static void run_child(const struct subcommand *subcommand,
+                                struct subcommand_outcome *outcome)
 {
     const struct remarks remarks = {take_remark, outcome};
     char *operands[] = {(char *)subcommand->vm, (char *)subcommand->object, NULL};
@@ -94,45 +96,54 @@ _Noreturn static void run_child(const struct subcommand *subcommand, struct outc
     _exit(0);
 }
 
-static bool await_outcome(const struct subcommand *subcommand, struct outcome *outcome,
-                          struct text *why)
+bool subcommand_begin(struct subcommand_child *child, const struct subcommand *subcommand,
+                      struct text *why)
 {
     const struct child_options options = {.input = CHILD_NOTHING,
                                           .output = CHILD_NOTHING,
                                           .errors = CHILD_NOTHING,
                                           .death_signal = SIGTERM,
                                           .closes_files = true};
-    CLEANUP_CHILD struct child child;
-    text_init(&outcome->errors, outcome->error_bytes, sizeof(outcome->error_bytes));
-    text_init(&outcome->problems, outcome->problem_bytes, sizeof(outcome->problem_bytes));
-    int error = child_fork(&child, &options);
-    if (error != 0) {
-        text_fail(why, CODE_HOST_RESOURCES, "cannot run lunvm %s: %s", subcommand->name,
-                  strerror(-error));
-        return false;
-    }
-    if (child.pid == 0)
-        run_child(subcommand, outcome);
-    child_wait(&child, CHILD_NO_LIMIT);
-    if (!outcome->has_ended)
-        text_fail(why, CODE_PROGRAM_FAILED, "lunvm %s was killed", subcommand->name);
-    return outcome->has_ended;
-}
-
-bool subcommand_run(const struct subcommand *subcommand, struct text *why)
-{
     CHECK(subcommand->result_bytes <= RESULT_BYTES_MAX);
-    struct outcome *outcome =
+    struct subcommand_outcome *outcome =
         mmap(NULL, sizeof(*outcome), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(outcome != MAP_FAILED);
-    bool has_ended = await_outcome(subcommand, outcome, why),
-         is_done = has_ended && outcome->is_done;
+    text_init(&outcome->errors, outcome->error_bytes, sizeof(outcome->error_bytes));
+    text_init(&outcome->problems, outcome->problem_bytes, sizeof(outcome->problem_bytes));
+    *child = (struct subcommand_child){.subcommand = subcommand, .outcome = outcome};
+    int error = child_fork(&child->process, &options);
+    if (error == 0 && child->process.pid == 0)
+        run_child(subcommand, outcome);
+    if (error == 0)
+        return true;
+    text_fail(why, CODE_HOST_RESOURCES, "cannot run lunvm %s: %s", subcommand->name,
+              strerror(-error));
+    child_release(&child->process);
+    munmap(outcome, sizeof(*outcome));
+    return false;
+}
+
+bool subcommand_end(struct subcommand_child *child, struct text *why)
+{
+    const struct subcommand *subcommand = child->subcommand;
+    struct subcommand_outcome *outcome = child->outcome;
+    child_wait(&child->process, CHILD_NO_LIMIT);
+    child_release(&child->process);
+    bool has_ended = outcome->has_ended, is_done = has_ended && outcome->is_done;
     if (has_ended && subcommand->result_bytes > 0)
         memcpy(subcommand->context, outcome->result, subcommand->result_bytes);
     if (has_ended && subcommand->problems != NULL)
         text_add(subcommand->problems, "%s", outcome->problems.bytes);
-    if (has_ended && !is_done)
+    if (!has_ended)
+        text_fail(why, CODE_PROGRAM_FAILED, "lunvm %s was killed", subcommand->name);
+    else if (!is_done)
         text_fail(why, outcome->errors.code, "%s", outcome->errors.bytes);
     munmap(outcome, sizeof(*outcome));
     return is_done;
+}
+
+bool subcommand_run(const struct subcommand *subcommand, struct text *why)
+{
+    struct subcommand_child child;
+    return subcommand_begin(&child, subcommand, why) && subcommand_end(&child, why);
 }

@@ -8,6 +8,7 @@
 
 #include <stddef.h>
 
+#include "base/host/child.h"
 #include "hypervisor/errors/remarks.h"
 #include "hypervisor/vm/vm.h"
 
@@ -20,7 +21,19 @@ struct subcommand {
     void *context;
     size_t result_bytes;   // so many bytes of `context` are copied back, also after a failure
     struct text *problems; // gets those remarks, or is NULL
+    bool is_urgent;        // it takes no job lock, because HA must not wait for a command
 };
 
 // False with the causes and the failure in `why`, which has the first code.
 bool subcommand_run(const struct subcommand *subcommand, struct text *why);
+
+// The same in two halves, for several at once. After true from the first, the second must
+// follow while `subcommand` still exists.
+struct subcommand_child {
+    const struct subcommand *subcommand;
+    struct child process;
+    struct subcommand_outcome *outcome;
+};
+bool subcommand_begin(struct subcommand_child *child, const struct subcommand *subcommand,
+                      struct text *why);
+bool subcommand_end(struct subcommand_child *child, struct text *why);

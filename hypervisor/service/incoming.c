@@ -20,6 +20,7 @@
 #include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/operations/power/host_steps.h"
 #include "hypervisor/operations/power/launch.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm.h"
@@ -56,6 +57,12 @@ static bool has_left_silently(int socket)
            recv(socket, &byte, 1, MSG_PEEK) <= 0;
 }
 
+static struct json_object *answer(struct json_object *request)
+{
+    struct json_object *result = host_step_answer(request);
+    return result != NULL ? result : health_answer(request);
+}
+
 // False: the peer brings a VM.
 static bool serve_other(struct section_stream *from)
 {
@@ -66,7 +73,7 @@ static bool serve_other(struct section_stream *from)
     else if (section_is(from, "screen"))
         screen_relay_serve(from);
     else if (section_is(from, "request"))
-        host_request_serve(from, health_answer);
+        host_request_serve(from, answer);
     else
         return false;
     return true;

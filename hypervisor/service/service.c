@@ -27,8 +27,9 @@
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/ha/watcher.h"
-#include "hypervisor/manage/host/cpu_baseline.h"
+#include "hypervisor/manage/host/cpu_cluster.h"
 #include "hypervisor/manage/records/record_folder.h"
+#include "hypervisor/manage/settings/saved_protection.h"
 #include "hypervisor/manage/tolerance/standby_service.h"
 #include "hypervisor/operations/recovery/recover.h"
 #include "hypervisor/service/incoming.h"
@@ -62,7 +63,7 @@ struct worker {
     struct vm_log_once failure;
 };
 
-enum { WATCHER, STANDBYS, MONITOR, JOBS, SETTINGS, RECOVERY, WORKERS };
+enum { WATCHER, STANDBYS, MONITOR, CONVERSION, JOBS, SETTINGS, RECOVERY, WORKERS };
 
 struct service {
     const struct service_config *config;
@@ -110,6 +111,17 @@ static void run_monitor(const struct service_config *config)
     config->execute_helper((char *[]){helper, subcommand, NULL});
     vm_log("cannot run %s, so this host records no graphs and sends no alerts: %s", helper,
            strerror(errno));
+}
+
+// Not in the watcher, because it migrates VMs and may hang on a volume.
+static void run_conversion(const struct service_config *config)
+{
+    (void)config;
+    for (struct vm_log_once failure = {0};; sleep(TEND_S)) {
+        TEXT(why, STORE_WHY_BYTES);
+        if (!ha_convert(&vm_log_remarks, &why))
+            vm_log_once(&failure, "cannot convert Pacemaker's configuration: %s", why.bytes);
+    }
 }
 
 static void run_jobs(const struct service_config *config)
@@ -242,7 +254,10 @@ static void record_cpu_on_new_volumes(struct service *service)
         return;
     pid_t child = fork_helper(service, 0);
     if (child == 0) {
+        TEXT(why, STORE_WHY_BYTES);
         cpu_volumes_record();
+        if (!cpu_cluster_tend(&why))
+            vm_log("cannot give new volumes the cluster's CPU baseline: %s", why.bytes);
         _exit(EXIT_SUCCESS);
     }
     if (child < 0)
@@ -388,6 +403,8 @@ void service_run(const struct service_config *config, struct text *why)
                                   .again_s = 1},
                     [MONITOR] = {"the monitor", run_monitor, .first_s = 0,
                                  .again_s = MONITOR_AGAIN_S},
+                    [CONVERSION] = {"the conversion of the HA settings", run_conversion,
+                                    .first_s = TEND_S, .again_s = TEND_S},
                     [JOBS] = {"the starter of jobs", run_jobs, .first_s = 0, .again_s = 1},
                     [SETTINGS] = {"the care of the settings", run_settings, .first_s = TEND_S,
                                   .again_s = TEND_S},

@@ -16,6 +16,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup_stage.h"
 #include "hypervisor/vm/catalog/snapshot.h"
+#include "hypervisor/vm/vm_record.h"
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
 
@@ -208,7 +209,7 @@ bool backup_drop_devices(struct vm *vm, const struct paths *names, struct paths 
 // The file is not vm.json yet, so it need not be replaced atomically.
 static bool rewrite(const struct vm *vm, const char *name, struct text *why)
 {
-    CLEANUP_JSON struct json_object *description = vm_describe(vm);
+    CLEANUP_JSON struct json_object *description = vm_record_encode(vm, NULL);
     const char *text = json_record_encode(description, BACKUP_JSON_STYLE, NULL);
     CLEANUP_CLOSE int file = text != NULL ? vm_open(vm, name, O_WRONLY, 0) : -1;
     if (file >= 0 && ftruncate(file, 0) == 0 && draft_write(file, text, strlen(text)) == 0 &&

@@ -15,10 +15,9 @@
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/store/json_folder.h"
 #include "hypervisor/vm/catalog/snapshot.h"
-#include "hypervisor/vm/catalog/vm_disks.h"
-#include "hypervisor/vm/catalog/vm_id.h"
-#include "hypervisor/vm/disk_serials.h"
+#include "hypervisor/vm/record/earlier_layout.h"
 #include "hypervisor/vm/vm_parts.h"
+#include "hypervisor/vm/vm_record.h"
 
 static bool fail(const struct backup_contents *contents, const char *name, struct text *why)
 {
@@ -35,22 +34,13 @@ static bool fail(const struct backup_contents *contents, const char *name, struc
 static bool find_excluded(const struct backup_contents *contents, const char *snapshot,
                           const struct paths *names, struct paths *found, struct text *why)
 {
-    struct vm_disks owner = {.count = 0};
-    struct persistent_id vm_id;
+    DISK_RECORDS(records);
     if (snapshot == NULL || contents->excluded->count == 0)
         return true;
-    CLEANUP_CLOSE int file = snapshot_open(contents->vm, snapshot, VM_DISK_LIST, O_RDONLY);
-    if (file < 0 && file != -ENOENT)
-        return fail(contents, VM_DISK_LIST, why);
-    CLEANUP_JSON struct json_object *list = NULL;
-    if (!vm_disks_parse_list(contents->vm, snapshot, file, &list, why) ||
-        !vm_id_read(contents->vm, &vm_id, why))
+    if (!vm_record_read(contents->vm, snapshot, &records, why))
         return false;
-    text_copy(owner.vm_id, sizeof(owner.vm_id), vm_id.text);
     for (size_t i = 0; i < names->count; i++) {
-        char id[PERSISTENT_ID_BYTES];
-        vm_disks_id_in(&owner, list, names->each[i], id);
-        if (paths_have(contents->excluded, id))
+        if (paths_have(contents->excluded, disk_records_get(&records, names->each[i])->id))
             paths_add(found, names->each[i]);
     }
     return true;
@@ -70,7 +60,7 @@ static bool describe(const struct backup_contents *contents, const struct paths 
     }
     bool is_complete = backup_check_snapshot(vm, contents->snapshot, excluded, why);
     if (vm->disk_count < count)
-        *description = vm_describe(vm);
+        *description = vm_record_encode(vm, NULL);
     vm_unload(vm);
     return is_complete;
 }
@@ -134,11 +124,19 @@ static int by_size(const void *one, const void *other)
     return a->size == b->size ? strcmp(a->name, b->name) : a->size < b->size ? -1 : 1;
 }
 
-// A snapshot can be older than the VM's record of serial numbers.
+// A snapshot of an earlier release can be older than the VM's record of serial numbers.
 static bool add_present_serials(struct backup_contents *contents, struct text *why)
 {
-    CLEANUP_JSON struct json_object *serials = disk_serials_collect(contents->vm, why);
-    return serials != NULL && add_generated(contents, VM_SERIALS, serials, why);
+    DISK_RECORDS(records);
+    if (!vm_record_read(contents->vm, contents->snapshot, &records, why))
+        return false;
+    if (!records.is_earlier)
+        return true;
+    if (!vm_record_read(contents->vm, NULL, &records, why))
+        return false;
+    vm_record_complete(contents->vm, &records);
+    CLEANUP_JSON struct json_object *serials = earlier_layout_encode_serials(&records);
+    return add_generated(contents, EARLIER_SERIALS, serials, why);
 }
 
 bool backup_contents_open(struct backup_contents *contents, struct text *why)
@@ -159,7 +157,7 @@ bool backup_contents_open(struct backup_contents *contents, struct text *why)
                    find_excluded(contents, contents->snapshot, &names, &excluded, why) &&
                    find_excluded(contents, contents->since, &names, &excluded_before, why) &&
                    describe(contents, &excluded, &description, why) &&
-                   (paths_have(&names, VM_SERIALS) || add_present_serials(contents, why));
+                   (paths_have(&names, EARLIER_SERIALS) || add_present_serials(contents, why));
     descriptors_reserve((int)names.count);
     for (size_t i = 0; is_open && i < names.count; i++) {
         const char *name = names.each[i];

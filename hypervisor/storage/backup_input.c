@@ -37,6 +37,7 @@ bool backup_input_open(struct backup_input *input, const char *path, struct text
     *input = (struct backup_input){0};
     int file = is_file ? path_named_open(path, O_RDONLY, 0) : STDIN_FILENO;
     if (file < 0) {
+        from->error = errno;
         text_fail(why, code_of_errno(file), "%s: %s", path, path_beneath_error_text(file));
         return false;
     }

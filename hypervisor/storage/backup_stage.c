@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/backup_stage.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -13,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
@@ -46,16 +46,10 @@ bool backup_link_says(int folder, const char *name, const char *text)
 // Calls `act` for each entry of `from`, until it fails.
 static bool for_each(int from, int to, bool (*act)(int from, const char *name, int to))
 {
-    struct dirent **entries = NULL;
-    int count = scandirat(from, ".", &entries, NULL, NULL);
-    bool is_done = count >= 0;
-    for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
-        if (is_done && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
-            is_done = act(from, name, to);
-        free(entries[i]);
-    }
-    free(entries);
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    bool is_done = paths_add_entries(&names, from, ".") == 0;
+    for (size_t i = 0; is_done && i < names.count; i++)
+        is_done = act(from, names.each[i], to);
     return is_done;
 }
 

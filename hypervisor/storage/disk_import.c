@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/storage/disk_store.h"
 #include "hypervisor/storage/disk_survey.h"
 #include "hypervisor/storage/import/readers/source_vm.h"
@@ -511,10 +512,8 @@ bool disk_import(const struct disk_import *import, const char *path, struct disk
                       .why = &why};
     CLEANUP_CLOSE int allowed =
         import->allowed == NULL ? -1 : open(import->allowed, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (import->allowed != NULL && allowed < 0) {
-        text_fail(import->why, code_of_errno(errno), "%s: %s", import->allowed, strerror(errno));
-        return false;
-    }
+    if (import->allowed != NULL && allowed < 0)
+        return failure_of_errno(import->why, import->allowed);
     vhd_posix_opener_init(&opener, VHD_POSIX_CONFINED);
     opener.allowed = allowed;
     return conclude(&job, run(&job));

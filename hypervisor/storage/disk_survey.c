@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/disk_survey.h"
 
+#include <sys/param.h>
+
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/storage/notes.h"
 
 enum { BLOCK_BYTES = 4096, READ_BYTES = 1 << 20 };
-
-static uint64_t least(uint64_t one, uint64_t other)
-{
-    return one < other ? one : other;
-}
 
 void disk_survey_partitions(const struct disk_import *import, const char *name,
                             struct vhd_partitions partitions, struct disk_imported *disk)
@@ -28,14 +25,14 @@ void disk_survey_partitions(const struct disk_import *import, const char *name,
 
 static int count_blocks(struct vhd_file *file, uint64_t begin, uint64_t end, uint64_t *bytes)
 {
-    CLEANUP_FREE char *buffer = memory_resize(NULL, least(end - begin, READ_BYTES), 1);
+    CLEANUP_FREE char *buffer = memory_resize(NULL, MIN(end - begin, READ_BYTES), 1);
     for (uint64_t at = begin, count; at < end; at += count) {
-        count = least(end - at, READ_BYTES);
+        count = MIN(end - at, READ_BYTES);
         int result = vhd_file_read(file, at, buffer, count);
         if (result < 0)
             return result;
         for (uint64_t block = 0; block < count; block += BLOCK_BYTES) {
-            uint64_t length = least(count - block, BLOCK_BYTES);
+            uint64_t length = MIN(count - block, BLOCK_BYTES);
             *bytes += memory_is_zero(buffer + block, length) ? 0 : length;
         }
     }
@@ -51,9 +48,9 @@ static int add_range(struct vhd_file *file, uint64_t offset, uint64_t length, bo
         if (result < 0 || begin >= stop || begin == end)
             return result;
         if (skips_zeroes)
-            result = count_blocks(file, begin, least(end, stop), bytes);
+            result = count_blocks(file, begin, MIN(end, stop), bytes);
         else
-            *bytes += least(end, stop) - begin;
+            *bytes += MIN(end, stop) - begin;
         if (result < 0)
             return result;
     }
@@ -75,13 +72,13 @@ bool disk_survey_head(const struct disk_import *import, const struct vmdk_chain 
                       unsigned end, struct disk_imported *disk, struct text *why)
 {
     CLEANUP_FREE uint8_t *head = memory_new(VHD_PARTITIONS_BYTES);
-    uint64_t length = least(chain->images[end - 1].bytes, VHD_PARTITIONS_BYTES);
+    uint64_t length = MIN(chain->images[end - 1].bytes, VHD_PARTITIONS_BYTES);
     struct vmdk_run run;
-    for (uint64_t at = 0; at < length; at += least(run.bytes, length - at)) {
+    for (uint64_t at = 0; at < length; at += MIN(run.bytes, length - at)) {
         if (!vmdk_chain_find(chain, 0, end, at, &run) || run.file == NULL)
             continue;
         int result =
-            vhd_file_read(run.file, run.file_offset, head + at, least(run.bytes, length - at));
+            vhd_file_read(run.file, run.file_offset, head + at, MIN(run.bytes, length - at));
         if (result < 0)
             return vmdk_fail_to_read(run.file, result, why);
     }
@@ -97,7 +94,7 @@ static bool add_runs(const struct vmdk_chain *chain, unsigned first, unsigned en
 {
     struct vmdk_run run;
     uint64_t size = chain->images[end - 1].bytes;
-    for (uint64_t at = 0; at < size; at += least(run.bytes, size - at)) {
+    for (uint64_t at = 0; at < size; at += MIN(run.bytes, size - at)) {
         if (!vmdk_chain_find(chain, first, end, at, &run) || run.file == NULL)
             continue;
         int result = add_range(run.file, run.file_offset, run.bytes, skips_zeroes, bytes);

@@ -7,10 +7,11 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "hypervisor/storage/mirror.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/files/vm_generation.h"
 #include "hypervisor/vm/foreign_disk.h"
+#include "hypervisor/vm/record/disk_owner.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_record.h"
 
 static bool serve(struct disk_exports *exports, unsigned index, struct text *why)
 {
@@ -30,13 +31,15 @@ static bool is_described(const struct vm *vm, unsigned index, const char *disk)
 
 // A write that has failed may have replaced vm.json all the same. It is then repeated, because the
 // new file may not be durable yet.
-static bool commit(const struct vm *vm, unsigned index, const char *source, struct text *why)
+static bool commit(const struct vm *vm, unsigned index, const char *source,
+                   struct disk_records *records, struct text *why)
 {
     TEXT(problem, 2 * PATH_MAX);
-    if (vm_save(vm, vm->directory, &problem))
+    disk_records_move(records, source, vm->disks[index]);
+    if (vm_record_save(vm, records, &problem))
         return true;
     if (!is_described(vm, index, source))
-        return vm_save(vm, vm->directory, why);
+        return vm_record_save(vm, records, why);
     text_fail(why, problem.code, "%s", problem.bytes);
     return false;
 }
@@ -49,13 +52,14 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_
     const char *target = wish->target;
     struct mirror mirror = {.source = vm->disks[index],
                             .target = target,
-                            .progress = wish->progress,
+                            .copier = wish->copier,
                             .why = why,
                             .needs_copy = wish->needs_copy,
                             .job = wish->job};
     struct foreign_disk foreign;
-    if (vm_access_check(vm, mirror.source, why) == VM_ACCESS_DENIED ||
-        !disk_serials_inherit(vm, mirror.source, target, why) || !vm_access_grant(vm, target, why))
+    DISK_RECORDS(records);
+    if (vm_access_check(vm, mirror.source, why) == VM_ACCESS_DENIED || !vm_record_update(vm, why) ||
+        !vm_record_read(vm, NULL, &records, why) || !vm_access_grant(vm, target, why))
         return false;
     foreign_disk_name(&foreign, vm, mirror.source);
     mirror.is_foreign = mount_type_is_foreign(mirror.source);
@@ -71,7 +75,8 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_
     if (exports == NULL)
         mirror_clear(&mirror);
     vm->disks[index] = vm_keep(vm, target);
-    if (commit(vm, index, mirror.source, why)) {
+    disk_owner_remove(mirror.source); // an attached disk needs no mark, and its ID goes on
+    if (commit(vm, index, mirror.source, &records, why)) {
         foreign_disk_remove(vm, mirror.source);
         bool is_served = serve(exports, index, why);
         mirror_clear(&mirror);

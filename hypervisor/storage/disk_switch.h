@@ -5,7 +5,7 @@
 
 #include "hypervisor/vm/disk_exports.h"
 
-struct vhd_progress;
+struct copier;
 
 // For whoever holds the machine's lock. The disk, which has been mirrored (mirror.h), becomes
 // the target, and the mirror's files are removed. `exports`: of a machine that runs, whose requests
@@ -14,9 +14,9 @@ struct vhd_progress;
 struct disk_switch_wish {
     unsigned index;
     const char *target;
-    struct vhd_progress *progress; // may be NULL
-    bool needs_copy;               // as in struct mirror
-    const char *job;               // the same
+    struct copier *copier; // may be NULL
+    bool needs_copy;       // as in struct mirror
+    const char *job;       // the same
 };
 bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_switch_wish *wish,
                  struct text *why);

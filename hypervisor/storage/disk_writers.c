@@ -8,17 +8,35 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
-#include "hypervisor/vm/vm.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "vhd/host/file_locks.h"
 
-bool disk_is_written(const char *path)
+// 1, 0 or -errno.
+static int is_written(const char *path)
 {
     struct flock lock = {.l_type = F_WRLCK,
                          .l_whence = SEEK_SET,
                          .l_start = VHD_LOCK_DOES + VHD_LOCK_WRITE,
                          .l_len = 1};
     CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY | O_NONBLOCK, 0);
-    return file >= 0 && fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    if (file < 0)
+        return file == -ENOENT || file == -ENXIO || file == -ENOLINK || file == -EMLINK ? 0 : file;
+    return fcntl(file, F_OFD_GETLK, &lock) == 0 ? lock.l_type != F_UNLCK : -errno;
+}
+
+bool disk_check_unwritten(const char *path, struct text *why)
+{
+    int result = is_written(path);
+    if (result > 0)
+        text_fail(
+            why, CODE_FILE_IN_USE,
+            "%s: another program, such as QEMU, has this disk open for writing, or it is exported",
+            path);
+    else if (result < 0)
+        text_fail(why, code_of_errno(result), "%s: cannot tell whether it is in use: %s", path,
+                  path_beneath_error_text(result));
+    return result == 0;
 }
 
 // The byte behind QEMU's, which no export locks.
@@ -57,14 +75,4 @@ int disk_lock_to_attach(const char *path)
     while ((file = open_locked(path, O_RDONLY, lock)) == -EAGAIN && may_be_deleted(path, lock))
         usleep(REST_US);
     return file;
-}
-
-const char *disk_find_written(const struct vm *vm)
-{
-    for (unsigned i = 0; i < vm->disk_count; i++) {
-        const char *name = vm_inside(vm, vm->disks[i]);
-        if (name != NULL && disk_is_written(vm->disks[i]))
-            return vm->disks[i];
-    }
-    return NULL;
 }

@@ -4,12 +4,12 @@
 
 #include <stdbool.h>
 
-struct vm;
+struct text;
 
-// The first disk in the VM's directory on which a program on any node holds QEMU's write lock, or
-// NULL. A disk that cannot be opened counts as unused.
-const char *disk_find_written(const struct vm *vm);
-bool disk_is_written(const char *path);
+// False with a sentence in `why` if a program on any node holds QEMU's write lock on it, or if that
+// cannot be told. A file that is missing, is no regular one, or is a link that no VM may follow has
+// no writer.
+bool disk_check_unwritten(const char *path, struct text *why);
 
 // A disk is not deleted while it is being attached (rule 100). Both return a descriptor that holds
 // a lock, or -errno.

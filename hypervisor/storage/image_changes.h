@@ -1,25 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-// Brings a disk of any format from one state of another disk to its next one. Both states are
-// clones of one image, so what its guest has written in between is found without reading the rest.
+// Where the disk in an image of any format has changed between two states. Both are clones of that
+// image, so what its guest has written in between is found without reading any data.
 #pragma once
 
 #include "base/block/change_map.h"
 #include "fs/protocol/changes.h"
 #include "vhd/vhd.h"
 
-enum { IMAGE_CHANGES_STEP_BYTES = 1 << 20 };
-
 struct image_changes {
     struct vhd_image *before; // NULL: it was all zeroes
-    struct vhd_image *after, *target;
+    struct vhd_image *after;
     struct changes files; // of `before` and `after`
-    // Not NULL: in the place of clones. What it has since that epoch is copied, from a disk in use.
+    // Not NULL: in the place of clones. It has the changes of a disk in use since that epoch.
     const struct change_map *map;
     uint32_t epoch;
-    uint8_t *buffer; // of IMAGE_CHANGES_STEP_BYTES
-    uint64_t copied_bytes;
 };
 
-// The next part from `offset` on, to which `*length` is cut. It can be done twice. 0, or the
-// image's error.
-int image_changes_copy(struct image_changes *changes, uint64_t offset, uint64_t *length);
+// At `offset`; `*length` is cut to how far that holds. 0, or the image's error.
+int image_changes_find(const struct image_changes *changes, uint64_t offset, uint64_t *length,
+                       enum change *change);

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -16,7 +15,7 @@
 #include "base/endian.h"
 #include "base/error.h"
 #include "base/host/path_beneath.h"
-#include "base/memory.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "fs/protocol/detailed_status.h"
 #include "fs/protocol/file_identity.h"
 #include "fs/protocol/persistent_id.h"
@@ -31,7 +30,7 @@
 #define TARGET "user.lunvm.mirror-target" // of a clone
 #define JOB    "user.lunvm.job"           // of a target that no description names yet
 
-enum { MARK_EVERY_BYTES = 64 << 20, PATH_BYTES = PATH_MAX + 16 };
+enum { PATH_BYTES = PATH_MAX + 16 };
 enum { REST_US = 50000, ABANDON_RESTS = 200 };
 
 // A clone is known by when it was made: a move to another target may have used its name since.
@@ -51,7 +50,8 @@ struct round {
     struct mirror *mirror;
     char partial[PATH_BYTES], clones[2][PATH_BYTES];
     int source;
-    int file; // the partial one
+    int file;                 // the partial one
+    struct vhd_image *target; // in that file
     bool is_last, has_no_clone;
     struct mark_disk mark;
     struct image_changes changes;
@@ -177,33 +177,39 @@ static bool make_target(const struct round *r, const struct vhd_information *sou
 
 // --- a round -------------------------------------------------------------------------------------
 
-static bool set_mark(struct round *r, uint64_t offset)
+static int set_mark(void *context, uint64_t offset)
 {
+    struct round *r = context;
     r->mark.offset = le64_make(offset);
-    int result = vhd_image_flush(r->changes.target);
+    int result = vhd_image_flush(r->target);
     if (result == 0 &&
         (fsetxattr(r->file, MARK, &r->mark, sizeof(r->mark), 0) != 0 || fsync(r->file) != 0))
         result = -errno;
-    return check(r, r->partial, result);
+    return result;
 }
 
-static bool copy(struct round *r, uint64_t size)
+static int find_change(void *context, uint64_t offset, uint64_t *length, enum change *change)
 {
-    struct vhd_progress *progress = r->mirror->progress;
-    uint64_t offset = le64_get(r->mark.offset), mark_at = 0;
-    for (uint64_t length; offset < size; offset += length) {
-        if (r->changes.copied_bytes >= mark_at) {
-            if (!set_mark(r, offset))
-                return false;
-            mark_at += MARK_EVERY_BYTES;
-        }
-        length = size - offset;
-        bool goes_on = progress == NULL || progress->report(progress, offset, size);
-        if (!check(r, r->mirror->target,
-                   goes_on ? image_changes_copy(&r->changes, offset, &length) : -ECANCELED))
-            return false;
-    }
-    return set_mark(r, UINT64_MAX);
+    return image_changes_find(&((struct round *)context)->changes, offset, length, change);
+}
+
+static bool copy(struct round *r)
+{
+    struct copier unseen = {.stop = NULL}, *copier = r->mirror->copier ?: &unseen;
+    const struct image_copy image = {.from = r->changes.after,
+                                     .to = r->target,
+                                     .file = r->file,
+                                     .offset = le64_get(r->mark.offset),
+                                     .find = find_change,
+                                     .mark = set_mark,
+                                     .context = r};
+    uint64_t before = copier->copied_bytes;
+    progress_begin(&copier->progress, strrchr(r->mirror->source, '/') + 1, "B");
+    bool is_done = check(r, r->partial, set_mark(r, image.offset)) &&
+                   check(r, r->mirror->target, file_copy_image(copier, &image)) &&
+                   check(r, r->partial, set_mark(r, UINT64_MAX));
+    r->mirror->copied_bytes = copier->copied_bytes - before;
+    return is_done;
 }
 
 // Its tables are read while nobody changes them. Blocks stay where they are then.
@@ -247,12 +253,12 @@ static bool open_and_copy(struct round *r)
         return false;
     vhd_image_information(changes->after, &source);
     if ((round == 1 && le64_get(r->mark.offset) == 0 && !make_target(r, &source)) ||
-        !open_image(r, r->partial, &changes->target))
+        !open_image(r, r->partial, &r->target))
         return false;
-    vhd_image_information(changes->target, &target);
+    vhd_image_information(r->target, &target);
     if (source.size_bytes == target.size_bytes && source.sector_bytes == target.sector_bytes &&
         (r->map.shared == NULL || r->map.shared->disk_bytes == source.size_bytes))
-        return copy(r, source.size_bytes);
+        return copy(r);
     text_fail(r->mirror->why, CODE_IMAGE,
               "%s would differ from the guest's disk in size or sector size", r->mirror->target);
     remove_files(r); // it may have been resized
@@ -261,14 +267,13 @@ static bool open_and_copy(struct round *r)
 
 static bool finish_round(struct round *r)
 {
-    r->changes = (struct image_changes){.buffer = memory_new(IMAGE_CHANGES_STEP_BYTES)};
+    r->changes = (struct image_changes){.before = NULL};
+    r->target = NULL;
     bool is_done = open_and_copy(r);
-    int result = vhd_image_close(r->changes.target);
+    int result = vhd_image_close(r->target);
     vhd_image_close(r->changes.before);
     vhd_image_close(r->changes.after);
     changes_deinit(&r->changes.files);
-    free(r->changes.buffer);
-    r->mirror->copied_bytes = r->changes.copied_bytes;
     return is_done && check(r, r->partial, result);
 }
 

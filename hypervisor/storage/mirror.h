@@ -21,14 +21,15 @@
 #pragma once
 
 #include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
 
-#include "vhd/edit/copy.h"
-
+struct copier;
 struct persistent_id;
 
 struct mirror {
-    const char *source, *target;   // absolute; their names say what format they have
-    struct vhd_progress *progress; // may be NULL
+    const char *source, *target; // absolute; their names say what format they have
+    struct copier *copier;       // may be NULL
     struct text *why;
     uint64_t copied_bytes; // in the last round
     bool lacks_space;      // the last call has failed because the source could not be cloned

@@ -13,6 +13,8 @@ struct vhd_image;
 struct newer_state {
     char name[NAME_MAX + 1]; // of an image that names the disk as its parent; empty: there is none
     bool is_orphan;          // the disk was written after that snapshot was taken
+    char
+        unread[NAME_MAX + 1]; // a file or folder that could not be read, and may hide one; or empty
 };
 
 // Whether the disk `path` may be imported. A warning goes to `notes`, a refusal to `why`.

@@ -207,6 +207,7 @@ static bool is_all_in_files(struct run *run, const struct qemu_layer *layer)
     bool is_whole = map != NULL;
     while (is_whole && getline(&line, &capacity, map) > 0)
         is_whole = is_in_file(run, layer, line);
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see CLEANUP_FREE
     if (map != NULL)
         fclose(map);
     return is_whole;

@@ -176,7 +176,7 @@ char *vmdk_descriptor_load(struct vhd_file *file)
 {
     struct sparse_header_disk header;
     uint64_t offset = 0, bytes = file->size_bytes;
-    if (vhd_file_read(file, 0, &header, sizeof(header)) < 0)
+    if ((errno = -vhd_file_read(file, 0, &header, sizeof(header))) != 0)
         return NULL;
     if (is_embedded(&header)) {
         offset = le64_get(header.text_sector) % SECTORS_MAX * SECTOR_BYTES;
@@ -185,7 +185,7 @@ char *vmdk_descriptor_load(struct vhd_file *file)
     if (bytes == 0 || bytes > TEXT_BYTES_MAX)
         return NULL;
     char *text = memory_new(bytes + 1);
-    if (vhd_file_read(file, offset, text, bytes) == 0)
+    if ((errno = -vhd_file_read(file, offset, text, bytes)) == 0)
         return text;
     free(text);
     return NULL;

@@ -10,4 +10,5 @@
 // parses the original.
 int vmdk_descriptor_read(struct qemu_source *source, struct qemu_layer *layer);
 // The descriptor that the file is or holds, which the caller frees; NULL if it is neither.
+// With NULL, errno is the error of a read, or 0.
 char *vmdk_descriptor_load(struct vhd_file *file);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/vmware_locks.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -81,19 +80,7 @@ static bool is_sign(int folder, const char *name, const struct vmware_user *vm)
 
 static bool list(int folder, const char *path, struct paths *names, struct text *why)
 {
-    TEXT(link, 32);
-    text_add(&link, "/proc/self/fd/%d", folder);
-    DIR *entries = opendir(link.bytes);
-    while (entries != NULL) {
-        errno = 0;
-        const struct dirent *entry = readdir(entries);
-        if (entry == NULL)
-            break;
-        paths_add(names, entry->d_name);
-    }
-    int error = errno;
-    if (entries != NULL)
-        closedir(entries);
+    int error = -paths_add_entries(names, folder, ".");
     if (error != 0)
         text_fail(why, code_of_errno(error), "%s: %s", path, strerror(error));
     return error == 0;

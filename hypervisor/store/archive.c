@@ -125,7 +125,8 @@ static bool add_records(struct archive *archive, const char *mount, const struct
                             : record_find_in(&record, &store, kind, names.each[i], &problem)) &&
             !(record.is_damaged && archive->omits_damaged))
             return fail_with(&problem, why);
-        if (record.value != NULL)
+        if (record.value != NULL &&
+            (mount != NULL || kind->saved_if == NULL || json_flag(record.value, kind->saved_if)))
             add(archive, kind->folder, record.name, kind->stays_on_volume ? record.volume : "",
                 json_object_get(record.value));
     }
@@ -161,7 +162,8 @@ static bool add_lines(struct archive *archive, const char *mount, struct text *w
 static bool add_all(struct archive *archive, const struct store *store, struct text *why)
 {
     for (const struct record_kind *const *kind = record_kinds; *kind != NULL; kind++) {
-        if ((*kind)->is_setting && !add_records(archive, NULL, *kind, why))
+        if ((*kind)->is_setting && !(*kind)->is_saved_as_other &&
+            !add_records(archive, NULL, *kind, why))
             return false;
     }
     for (size_t i = 0; i < store->count; i++) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/store/json_folder.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
 
@@ -71,17 +70,8 @@ bool json_folder_open_private(struct json_folder *folder, const char *volume, co
 
 bool json_folder_list(const struct json_folder *folder, struct paths *names, struct text *why)
 {
-    struct dirent **entries = NULL;
-    int count = scandirat(folder->descriptor, ".", &entries, NULL, alphasort);
-    if (count < 0)
-        return json_folder_fail(folder, "", why);
-    for (int i = 0; i < count; i++) {
-        if (strcmp(entries[i]->d_name, ".") != 0 && strcmp(entries[i]->d_name, "..") != 0)
-            paths_add(names, entries[i]->d_name);
-        free(entries[i]);
-    }
-    free((void *)entries);
-    return true;
+    return paths_add_entries(names, folder->descriptor, ".") == 0 ||
+           json_folder_fail(folder, "", why);
 }
 
 // --- values --------------------------------------------------------------------------------------
@@ -115,6 +105,22 @@ bool json_folder_save(const struct json_folder *folder, const char *name, struct
     const struct draft_content content = content_of(value);
     return draft_replace(folder->descriptor, name, &content) == 0 ||
            json_folder_fail(folder, name, why);
+}
+
+bool json_folder_add(const struct json_folder *folder, const char *name, struct json_object *value,
+                     struct text *why)
+{
+    const struct draft_content content = content_of(value);
+    struct draft draft;
+    errno = EBADMSG;
+    if (content.bytes == NULL)
+        return json_folder_fail(folder, name, why);
+    draft_init(&draft, folder->descriptor, ".", "");
+    CLEANUP_CLOSE int file = draft_open(&draft);
+    bool is_done = file >= 0 && draft_write(file, content.bytes, content.length) == 0 &&
+                   draft_publish(&draft, file, name, false) == 0;
+    draft_discard(&draft);
+    return is_done || json_folder_fail(folder, name, why);
 }
 
 bool json_folder_save_spared(const struct json_folder *folder, const char *name,

@@ -38,6 +38,9 @@ bool json_folder_load(const struct json_folder *folder, const char *name,
                       struct json_object **value, struct text *why);
 bool json_folder_save(const struct json_folder *folder, const char *name, struct json_object *value,
                       struct text *why);
+// The same for a new name, in a directory where nothing may be renamed or removed.
+bool json_folder_add(const struct json_folder *folder, const char *name, struct json_object *value,
+                     struct text *why);
 // Durably. A file that is missing is no error.
 bool json_folder_remove(const struct json_folder *folder, const char *name, struct text *why);
 // The same two for a file that must also be written when the volume is full (spared_file.h).

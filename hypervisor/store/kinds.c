@@ -107,7 +107,7 @@ const struct record_kind network_records = {
     .host_copy = "/var/lib/lunvm/migration-network.json",
 };
 
-// Only while high availability is off.
+// While high availability is on, a saved file has them among its other settings.
 const struct record_kind ha_records = {
     .folder = "ha",
     .noun = "list of HA rules",
@@ -115,6 +115,34 @@ const struct record_kind ha_records = {
     .missing_code = CODE_NO_FILE,
     .ending = ".json",
     .only_name = "rules",
+    .lock = "lock",
+    .is_setting = true,
+    .saved_if = "off",
+};
+
+// A record also lists the snapshots that are to expire, which a restore must not set back.
+const struct record_kind schedule_records = {
+    .folder = "schedules",
+    .noun = "snapshot schedule",
+    .list = "lunfs schedule list",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .has_long_names = true,
+    .lock = ".lock",
+    .work_lock = ".lock",
+    .work_folder = ".",
+    .is_setting = true,
+    .acts_outside = true,
+    .is_saved_as_other = true,
+};
+
+const struct record_kind cpu_records = {
+    .folder = "cpu-baseline",
+    .noun = "CPU baseline of the cluster",
+    .list = "lunvm host cpu",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .only_name = "default",
     .lock = "lock",
     .is_setting = true,
 };
@@ -129,17 +157,23 @@ const struct record_kind setup_records = {
     .lock = "lock",
 };
 
-const struct record_kind *const record_kinds[] = {&place_records,
-                                                  &backup_job_records,
-                                                  &alert_records,
-                                                  &people_records,
-                                                  &token_records,
-                                                  &plan_records,
-                                                  &task_records,
-                                                  &network_records,
-                                                  &setup_records,
-                                                  &ha_records,
-                                                  NULL};
+// The lineage of the settings that are stored with backups, and what a recovery has restored.
+const struct record_kind recovery_records = {
+    .folder = "recovery",
+    .noun = "record for recoveries",
+    .list = "lunvm catalog recover --list",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .lock = ".lock",
+};
+
+const struct record_kind *const record_kinds[] = {&place_records,    &backup_job_records,
+                                                  &alert_records,    &people_records,
+                                                  &token_records,    &plan_records,
+                                                  &task_records,     &network_records,
+                                                  &setup_records,    &ha_records,
+                                                  &schedule_records, &cpu_records,
+                                                  &recovery_records, NULL};
 
 const struct record_kind *record_kind_of_folder(const char *folder)
 {

@@ -12,6 +12,7 @@ struct record_kind {
 
     // A record's file is FOLDER/NAME + `ending`, or with `inner_file` FOLDER/NAME/INNER_FILE.
     const char *ending, *inner_file;
+    bool has_long_names;   // up to RECORD_KEY_BYTES
     const char *only_name; // the kind has at most this record
     const char *lock;      // in FOLDER, held for a change; NULL if its users exclude each other
     bool uses_flock;       // for that lock, in place of fcntl(2)
@@ -28,14 +29,17 @@ struct record_kind {
     bool has_revision; // the higher "revision" is the later state, and 0 only holds the space
     const char *entries;
 
-    bool is_setting;       // not just a log: it is saved, and keeps a volume from being removed
-    bool acts_outside;     // on a copy of a volume it must not be carried out (rule 105)
-    bool stays_on_volume;  // it is about the volume that has it, and does not lie in the home
-    const char *host_copy; // where a host keeps what it has last read, or NULL
+    bool is_setting;        // not just a log: it is saved, and keeps a volume from being removed
+    bool acts_outside;      // on a copy of a volume it must not be carried out (rule 105)
+    bool stays_on_volume;   // it is about the volume that has it, and does not lie in the home
+    bool is_saved_as_other; // not as a record, but by hypervisor/manage/settings
+    const char *saved_if;   // a flag without which the record is not saved, or NULL
+    const char *host_copy;  // where a host keeps what it has last read, or NULL
 };
 
 extern const struct record_kind place_records, backup_job_records, alert_records, people_records,
-    token_records, plan_records, task_records, network_records, setup_records, ha_records;
+    token_records, plan_records, task_records, network_records, setup_records, recovery_records,
+    ha_records, schedule_records, cpu_records;
 extern const struct record_kind *const record_kinds[]; // until NULL
 
 // NULL if this release has no such kind.

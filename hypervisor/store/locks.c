@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "base/host/path_beneath.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
 #include "hypervisor/store/record_file.h"
 #include "hypervisor/store/store.h"
 
@@ -24,8 +25,9 @@ static const struct {
 
 void store_lock_release(struct store_lock *lock)
 {
-    while (lock->count > 0)
-        close(lock->files[--lock->count]);
+    if (lock->is_held)
+        close(lock->file);
+    lock->is_held = false;
 }
 
 static bool is_lock(const char *path)
@@ -58,7 +60,7 @@ static bool take_on(struct store_lock *lock, const char *mount, enum store_lock_
     int file =
         folder >= 0 ? path_beneath_open(folder, kinds[kind].name, O_RDWR | O_CREAT, 0600) : -1;
     if (file >= 0 && TEMP_FAILURE_RETRY(fcntl(file, kinds[kind].command, &range)) == 0) {
-        lock->files[lock->count++] = file;
+        *lock = (struct store_lock){file, true};
         return true;
     }
     text_fail(why, errno == EAGAIN ? CODE_BUSY : code_of_errno(errno), "%s/" RECORD_ROOT "/%s: %s",
@@ -72,6 +74,14 @@ bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct 
     const struct flock whole = {.l_type = F_WRLCK};
     STORE(store);
     return store_open(&store, why) && take_on(lock, store.home->mount, kind, whole, why);
+}
+
+void store_lock_take_or_warn(struct store_lock *lock, const struct remarks *remarks)
+{
+    TEXT(why, STORE_WHY_BYTES);
+    if (!store_lock_take(lock, STORE_LOCK_PLACEMENT, &why) && why.code != CODE_NO_VOLUME)
+        remark_problem(remarks, "the VMs of a simultaneous command may not be counted: %s",
+                       why.bytes);
 }
 
 // Keys with the same byte merely take turns.

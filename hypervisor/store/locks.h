@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+struct remarks;
 struct text;
 
 enum store_lock_kind {
@@ -13,14 +14,16 @@ enum store_lock_kind {
 };
 
 struct store_lock {
-    int files[2];
-    unsigned count;
+    int file;
+    bool is_held;
 };
 
 // A child process does not inherit it. False with a sentence in `why`.
 bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct text *why);
-// Waits for the lock on one key, the ID or the name of a VM that is being declared. `lock` can hold
-// two.
+// The placement lock for work that must not fail without it. That is a warning, if there is a
+// volume.
+void store_lock_take_or_warn(struct store_lock *lock, const struct remarks *remarks);
+// Waits for the lock on one key, the ID or the name of a VM that is being declared.
 bool store_lock_take_key(struct store_lock *lock, const char *key, struct text *why);
 // For a child that outlives the command without running another program. It has not inherited the
 // locks, but their files, which would keep their volumes from being unmounted.
@@ -28,4 +31,4 @@ void store_lock_close_inherited(void);
 // A zeroed one is not held.
 void store_lock_release(struct store_lock *lock);
 #define STORE_LOCK(name)                                                                           \
-    __attribute__((cleanup(store_lock_release))) struct store_lock name = {.count = 0}
+    __attribute__((cleanup(store_lock_release))) struct store_lock name = {.is_held = false}

@@ -22,11 +22,7 @@ static bool open_for(struct store *store, const struct record_kind *kind, struct
 // Only the home is known to have all records of its kinds.
 static bool check_whole(const struct store *store, const struct record_kind *kind, struct text *why)
 {
-    for (size_t i = 0; i < store->count && kind->stays_on_volume; i++) {
-        if (!store_check_usable(&store->volumes[i], why))
-            return false;
-    }
-    return true;
+    return !kind->stays_on_volume || store_check_all_usable(store, why);
 }
 
 static int count_looks(const struct store *store)

@@ -58,8 +58,8 @@ static bool is_name(const struct record_kind *kind, const char *name)
     if (kind->inner_file != NULL)
         return length > 0 && length < RECORD_KEY_BYTES && name[0] != '.' &&
                strchr(name, '/') == NULL;
-    return length > 0 && length < RECORD_NAME_BYTES && name[0] != '-' &&
-           strspn(name, NAME_CHARACTERS) == length;
+    return length > 0 && length < (kind->has_long_names ? RECORD_KEY_BYTES : RECORD_NAME_BYTES) &&
+           name[0] != '-' && strspn(name, NAME_CHARACTERS) == length;
 }
 
 bool record_check_name(const struct record_kind *kind, const char *name, struct text *why)

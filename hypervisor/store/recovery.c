@@ -60,22 +60,13 @@ static bool tell_others(void)
     return true;
 }
 
-static bool check_all_usable(const struct store *store, struct text *why)
-{
-    for (size_t i = 0; i < store->count; i++) {
-        if (!store_check_usable(&store->volumes[i], why))
-            return false;
-    }
-    return true;
-}
-
 static bool reset(const char *mount, struct text *why)
 {
     STORE(store);
     TEXT(ignored, 1); // a reset is for a store that cannot be opened
     bool is_open = store_open(&store, &ignored);
     const struct store_volume *volume = store_need_volume(&store, mount, why);
-    if (volume == NULL || !check_all_usable(&store, why))
+    if (volume == NULL || !store_check_all_usable(&store, why))
         return false;
     if (volume->is_copy) {
         text_fail(why, CODE_SETTINGS_COPY,
@@ -111,7 +102,7 @@ static const struct store_volume *open_copy(struct store *store, const char *mou
     TEXT(ignored, 1); // the volumes are listed even so, and checked below
     store_open(store, &ignored);
     const struct store_volume *volume = store_need_volume(store, mount, why);
-    if (volume == NULL || !check_all_usable(store, why))
+    if (volume == NULL || !store_check_all_usable(store, why))
         return NULL;
     if (!volume->is_copy)
         text_fail(why, CODE_SETTINGS,

@@ -115,18 +115,13 @@ static bool examine(struct store_volume *volume, struct text *why)
     return true;
 }
 
-static int by_name(const void *one, const void *other)
-{
-    return strcmp(*(char *const *)one, *(char *const *)other);
-}
-
 static void survey(struct store *store)
 {
     CLEANUP_PATHS struct paths mounts = {.count = 0};
     mount_type_list_volumes(&mounts);
     if (mounts.count == 0)
         return;
-    qsort((void *)mounts.each, mounts.count, sizeof(mounts.each[0]), by_name);
+    paths_sort(&mounts);
     store->volumes = memory_new(mounts.count * sizeof(store->volumes[0]));
     store->count = mounts.count;
     for (size_t i = 0; i < store->count; i++) {
@@ -248,13 +243,20 @@ bool store_check_usable(const struct store_volume *volume, struct text *why)
     return volume->role != STORE_UNUSABLE;
 }
 
-// Without a sign, any volume may have the records.
-static bool choose_home(struct store *store, struct text *why)
+bool store_check_all_usable(const struct store *store, struct text *why)
 {
     for (size_t i = 0; i < store->count; i++) {
         if (!store_check_usable(&store->volumes[i], why))
             return false;
     }
+    return true;
+}
+
+// Without a sign, any volume may have the records.
+static bool choose_home(struct store *store, struct text *why)
+{
+    if (!store_check_all_usable(store, why))
+        return false;
     store->home = store_find_best(store, NULL);
     if (store->home == NULL)
         text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");

@@ -63,6 +63,7 @@ bool store_volume_has_settings(const struct store_volume *volume);
 bool store_volumes_are_related(const struct store_volume *one, const struct store_volume *other);
 // Fails with its problem.
 bool store_check_usable(const struct store_volume *volume, struct text *why);
+bool store_check_all_usable(const struct store *store, struct text *why);
 
 // What the volume's daemon says.
 struct store_facts {

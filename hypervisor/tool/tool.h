@@ -31,6 +31,9 @@ void tool_execute_helper(char **arguments);
 // Replaces this process by the helper program, with the same command line. Returns only after a
 // failure, with the exit status.
 int tool_become_helper(const char *helper, const struct cli_call *call);
+// The main function of such a helper, whose subcommands are under `root`. It records their events.
+int tool_run_helper(const struct cli_command *root, int argc, char **argv,
+                    int (*run)(const struct cli_call *call));
 
 // tool_outcome.c. A sentence each, on standard error or output.
 void tool_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -104,9 +107,12 @@ extern const struct cli_command tool_addresses_command, tool_attach_command, too
     tool_disk_detach_command, tool_nic_add_command, tool_nic_remove_command, tool_backup_command,
     tool_balance_command, tool_cancel_command, tool_clone_command, tool_console_command,
     tool_create_command, tool_define_command, tool_delete_command, tool_detach_command,
-    tool_drain_command, tool_edit_command, tool_freeze_command, tool_import_command,
-    tool_list_command, tool_listen_command, tool_migrate_command, tool_move_storage_command,
-    tool_pause_command, tool_reset_command, tool_resize_command, tool_restore_command,
-    tool_resume_command, tool_run_command, tool_save_command, tool_set_command, tool_show_command,
-    tool_snapshot_command, tool_start_command, tool_stop_command, tool_thaw_command,
-    tool_unpack_command;
+    tool_declare_command, tool_drain_command, tool_edit_command, tool_freeze_command,
+    tool_import_command, tool_list_command, tool_listen_command, tool_migrate_command,
+    tool_move_storage_command, tool_pause_command, tool_reset_command, tool_resize_command,
+    tool_restore_command, tool_resume_command, tool_run_command, tool_save_command,
+    tool_set_command, tool_show_command, tool_snapshot_command, tool_start_command,
+    tool_stop_command, tool_thaw_command, tool_unpack_command;
+
+// From now on this process and its children complete the declarations whose commands have died.
+void tool_declare_offer_completion(const struct cli_program *program);

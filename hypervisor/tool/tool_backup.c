@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "hypervisor/operations/backup/backup.h"
 #include "hypervisor/operations/backup/restore.h"
+#include "hypervisor/operations/snapshots/backup.h"
 #include "hypervisor/tool/tool.h"
 
 enum { WHY_BYTES = 3 * PATH_MAX };
@@ -14,20 +14,14 @@ static int write_out(struct vm *vm, const struct tool_options *options)
 {
     const struct cli_call *call = options->call;
     const char *output = cli_value(call, "output");
-    CLEANUP_PATHS struct paths excluded = {.count = 0};
     const struct backup_wish wish = {.snapshot = options->second,
                                      .since = options->since,
-                                     .excluded = &excluded,
-                                     .about = cli_value(call, "about"),
+                                     .excluded = &(struct paths){.count = 0},
                                      .compresses = cli_has(call, "compress"),
                                      .path =
                                          output != NULL && strcmp(output, "-") != 0 ? output : NULL,
                                      .file = STDOUT_FILENO};
     TEXT(why, WHY_BYTES);
-    for (int i = 0; i < call->given_count; i++) {
-        if (strcmp(call->given[i].option->name, "without") == 0)
-            paths_add(&excluded, call->given[i].value);
-    }
     if (wish.path == NULL && cli_has(call, "json"))
         return tool_refuse("--json needs --output FILE, because the backup uses standard output");
     if (wish.path == NULL && isatty(STDOUT_FILENO))
@@ -101,9 +95,6 @@ static const struct cli_option backup_options[] = {
      .value = "FILE",
      .help = "Write to a new file, which appears only when the backup is complete"},
     {.name = "compress", .help = "Compress the data with zstd"},
-    // For jobs: the ID of an excluded disk, and what the backup is to say of itself.
-    {.name = "without", .value = "ID", .repeats = true, .is_hidden = true},
-    {.name = "about", .value = "JSON", .is_hidden = true},
     {0},
 };
 

@@ -14,8 +14,9 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/link/nodes.h"
-#include "hypervisor/manage/host/cpu_baseline.h"
+#include "hypervisor/manage/host/cpu_cluster.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/vm_settings.h"
@@ -31,6 +32,7 @@ struct survey {
     char volume[PATH_MAX];
     struct cpu_features standard; // the volume's default
     struct cpu_nodes nodes;
+    bool is_of_cluster; // the default is set for all volumes
 };
 
 static const char *default_name(const struct survey *survey)
@@ -215,51 +217,54 @@ static bool set_default(struct survey *survey, enum hardware_cpu baseline, struc
     return (baseline <= HARDWARE_CPU_HOST || find_reference(survey, &host, why)) &&
            suits_all_nodes(survey, &host, baseline, why) &&
            cpu_baseline_resolve(baseline, &host, &survey->nodes, &survey->standard, why) &&
-           cpu_volume_write_default(survey->volume, &survey->standard, why);
+           (survey->is_of_cluster
+                ? cpu_cluster_set(&survey->standard, why)
+                : cpu_volume_write_default(survey->volume, &survey->standard, why));
 }
 
 // --- the subcommand ------------------------------------------------------------------------------
 
-static bool find_only_volume(char volume[PATH_MAX], struct text *why)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    mount_type_list_volumes(&volumes);
-    if (volumes.count == 1)
-        text_copy(volume, PATH_MAX, volumes.each[0]);
-    else if (volumes.count == 0)
-        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
-    else
-        text_fail(why, CODE_AMBIGUOUS, "several volumes are mounted; name one, such as %s",
-                  volumes.each[0]);
-    return volumes.count == 1;
-}
-
-static bool find_volume(const char *given, char volume[PATH_MAX], struct text *why)
+// `volume` gets the first of them.
+static bool find_volumes(const char *given, bool takes_all, struct paths *volumes,
+                         char volume[PATH_MAX], struct text *why)
 {
     char path[PATH_MAX];
     if (given == NULL)
-        return find_only_volume(volume, why);
-    if (path_named_resolve(given, R_OK, path) != 0)
-        text_fail(why, code_of_errno(errno), "%s: %s", given, path_beneath_error_text(-errno));
+        mount_type_list_volumes(volumes);
+    else if (path_named_resolve(given, R_OK, path) != 0)
+        return failure_of_errno(why, given);
     else if (!cpu_volume_of(path, volume))
-        text_fail(why, CODE_NO_VOLUME, "%s is not on a lunfs volume", given);
-    return why->length == 0;
+        return failure(why, CODE_NO_VOLUME, "%s is not on a lunfs volume", given);
+    else
+        paths_add(volumes, volume);
+    if (volumes->count == 0)
+        return failure(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
+    text_copy(volume, PATH_MAX, volumes->each[0]);
+    return volumes->count == 1 || takes_all ||
+           failure(why, CODE_AMBIGUOUS, "several volumes are mounted; name one, such as %s",
+                   volume);
 }
 
 static bool survey_nodes(const struct cli_call *call, struct survey *survey, struct text *why)
 {
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
     struct cpu_features host;
     TEXT(note, PATH_MAX + 200);
-    if (!find_volume(call->operands[0], survey->volume, why))
+    if (!find_volumes(call->operands[0], survey->is_of_cluster && !cli_has(call, "forget"),
+                      &volumes, survey->volume, why))
         return false;
     if (!engine_find_cpu(&host, &note) || !cpu_volume_record(survey->volume, &host, &note))
-        escape_fprintf(stderr, "lunvm: this node's record is not updated: %s\n", note.bytes);
+        remark_hint(&tool_remarks, "this node's record is not updated: %s", note.bytes);
     for (int i = 0; i < call->given_count; i++) {
         if (strcmp(call->given[i].option->name, "forget") == 0 &&
             !cpu_volume_forget(survey->volume, call->given[i].value, why))
             return false;
     }
-    return cpu_volume_read_nodes(survey->volume, &survey->nodes, why);
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (!cpu_volume_read_nodes(volumes.each[i], &survey->nodes, why))
+            return false;
+    }
+    return true;
 }
 
 static int run_cpu(const struct cli_call *call)
@@ -270,10 +275,13 @@ static int run_cpu(const struct cli_call *call)
     TEXT(why, PATH_MAX + 1000);
     if (name != NULL && !vm_setting_parse(vm_setting_of_member("cpu"), &wanted, name, &why))
         return tool_refuse("invalid --default '%.60s': %s", name, why.bytes);
+    survey.is_of_cluster = name != NULL && call->operands[0] == NULL;
     if (!survey_nodes(call, &survey, &why) ||
         !(name != NULL ? set_default(&survey, wanted.cpu, &why)
                        : cpu_volume_read_default(survey.volume, &survey.standard, &why)))
         return tool_fail_why(CODE_HOST_STEP, &why);
+    if (name != NULL && !survey.is_of_cluster && !cpu_cluster_tend(&why))
+        remark_warning(&tool_remarks, "the cluster's default stays as it is: %s", why.bytes);
     cpu_nodes_hint_unrecorded(&survey.nodes, &tool_remarks);
     if (cli_has(call, "json"))
         print_json(&survey);
@@ -287,7 +295,8 @@ static const struct cli_option cpu_options[] = {
      .value = "BASELINE",
      .help = "Set the baseline of VMs that have none of their own: host, x86-64-v2, x86-64-v3, "
              "x86-64-v4 or common",
-     .details = "A VM gets it when it is next started."},
+     .details = "Without DIRECTORY it is the cluster's, for all volumes and for those that are "
+                "added. A VM gets it when it is next started."},
     {.name = "forget",
      .value = "NODE",
      .repeats = true,

@@ -12,14 +12,13 @@
 #include "hypervisor/link/members.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/command.h"
-#include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/operations/power/host_guests.h"
+#include "hypervisor/operations/power/host_steps.h"
 #include "hypervisor/tool/tool_power.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { TIMEOUT_MS = 600000, TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 86400000 };
-enum { MAX_TIME_MS = 1500000 }; // systemd forces the power off after 30 minutes
 
 // Returns CLI_CONTINUE, or the exit status after it has reported the error.
 static int parse(const struct cli_call *call, struct tool_options *options, uint64_t *timeout_ms)
@@ -94,7 +93,7 @@ static int parse_extension(const struct cli_call *call, uint64_t timeout_ms, uin
     static const struct value_rule rule = {
         .name = "--max-time", .example = "25min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
     const char *given = cli_value(call, "max-time");
-    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : MAX_TIME_MS;
+    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : HOST_SHUTDOWN_MS_MAX;
     TEXT(why, VALUE_WHY_BYTES);
     if (given != NULL && cli_has(call, "all-hosts"))
         return tool_refuse("--max-time cannot be used with --all-hosts");

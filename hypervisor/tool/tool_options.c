@@ -283,7 +283,7 @@ int tool_parse(const struct cli_call *call, struct tool_options *options)
     int status = tool_take_arguments(call, options);
     if (status != 0)
         return status;
-    if (options->target == options->directories[0] && command_event_is_change())
+    if (options->target == options->directories[0] && command_event_kind() != NULL)
         options->has_completed_deletion = recover_before_change(options->target, &tool_remarks);
     return CLI_CONTINUE;
 }

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/cli/json.h"
+#include "base/cli/report.h"
 #include "base/escape.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -83,6 +84,8 @@ static void tell(bool is_error, int code, const char *format, va_list arguments)
     va_end(again);
     if (is_error)
         command_event_note_error(sentence);
+    if (code != CODE_NONE)
+        cli_report_error(code, sentence);
     command_event_note_cause(command_cause_of(code));
     if (outcome != NULL && is_error)
         keep_error(code, sentence);
@@ -182,6 +185,7 @@ static void print_remark(void *context, enum remark_kind kind, int code, const c
         tool_say("%s", sentence);
         break;
     case REMARK_HINT:
+        cli_report_error(CODE_NONE, sentence); // it may explain a failure
         escape_fprintf(stderr, "lunvm: %s\n", sentence);
         break;
     case REMARK_WARNING:

@@ -168,10 +168,11 @@ static int show(struct vm *vm, const struct tool_options *options)
     static struct vm_status_source source;
     static struct vm_notes notes;
     TEXT(reason, 400);
-    TEXT(ignored, 1); // notes that cannot be read are shown as empty
+    TEXT(of_notes, PATH_MAX + 300);
     TEXT(why, PATH_MAX + 300);
     struct vm_labels labels;
-    vm_notes_read(vm, &notes, &ignored);
+    if (!vm_notes_read(vm, &notes, &of_notes))
+        tool_say_warning("warning: the notes are left out: %s", of_notes.bytes);
     if (!vm_labels_read(vm, &labels, &why))
         return tool_fail_why(CODE_FILE, &why);
     vm_state_find(NULL, vm, &runner, &state, &reason);

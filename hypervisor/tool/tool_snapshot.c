@@ -214,6 +214,7 @@ static const struct cli_command revert_command = {
                      .is_hidden = true}),
                 tool_restore_options, tool_outcome_options},
     .run = run_snapshot_revert,
+    .needs_own_program = true,
 };
 
 static const struct cli_command delete_command = {

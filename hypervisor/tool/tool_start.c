@@ -79,6 +79,7 @@ const struct cli_command tool_start_command = {
     .examples = "lunvm start web && lunvm console web\n",
     .options = {start_options, host_options, tool_no_ha_options, tool_outcome_options},
     .run = run_start,
+    .needs_own_program = true,
 };
 
 const struct cli_command tool_restore_command = {
@@ -92,4 +93,5 @@ const struct cli_command tool_restore_command = {
     .options = {tool_restore_options, host_options, tool_no_ha_options, tool_chain_options,
                 tool_salvage_options, tool_outcome_options},
     .run = run_restore,
+    .needs_own_program = true,
 };

@@ -3,14 +3,17 @@
 #include <json-c/json.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
-#include "base/check.h"
-#include "base/cleanup.h"
+#include "base/cli/report.h"
+#include "base/cli/request.h"
 #include "base/host/paths.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/events/command_rows.h"
 #include "hypervisor/vm/vm.h"
 
 int tool_on_target(const struct tool_options *options,
@@ -18,12 +21,13 @@ int tool_on_target(const struct tool_options *options,
 {
     static struct vm vm;
     const struct cli_call *call = options->call;
+    const char *operand = call != NULL && call->operand_count > 0 ? call->operands[0] : "";
+    VM_JOB(job);
     TEXT(why, 2 * PATH_MAX);
-    if (!target_load(&vm, options->target,
-                     call != NULL && call->operand_count > 0 ? call->operands[0] : "", &why))
+    if (!target_take(&vm, &job, options->target, operand, &why))
         return tool_fail_why(CODE_FAILED, &why);
     int status = work(&vm, options);
-    vm_unload(&vm);
+    target_release(&vm, &job);
     return status;
 }
 
@@ -48,31 +52,35 @@ void tool_execute_helper(char **arguments)
     execvp(arguments[0], arguments);
 }
 
-// The options are spelled out, because the helper may have others that an abbreviation fits.
 int tool_become_helper(const char *helper, const struct cli_call *call)
 {
     CLEANUP_PATHS struct paths words = {.count = 0};
-    char name[CLI_NAME_BYTES_MAX], *rest = name;
-    text_copy(name, sizeof(name), call->name);
-    strsep(&rest, " ");
-    paths_add(&words, helper);
-    while (rest != NULL)
-        paths_add(&words, strsep(&rest, " "));
-    for (const struct cli_given *given = call->given; given < call->given + call->given_count;
-         given++) {
-        CLEANUP_FREE char *option = NULL;
-        CHECK(asprintf(&option, given->value != NULL ? "--%s=%s" : "--%s", given->option->name,
-                       given->value) >= 0);
-        paths_add(&words, option);
-    }
-    paths_add(&words, "--");
-    for (int i = 0; i < call->operand_count; i++)
-        paths_add(&words, call->operands[i]);
-    words.each = memory_resize(words.each, words.count + 1, sizeof(*words.each));
-    words.each[words.count] = NULL;
+    CLEANUP_CLI_REQUEST struct cli_request request;
+    cli_request_of_call(call, &request);
+    cli_request_spell(&request, helper, &words);
+    cli_report_pass_on();
     tool_execute_helper(words.each);
     int error = errno;
     if (cli_has(call, "json"))
         tool_outcome_keep();
     return tool_fail(CODE_PROGRAM_MISSING, "cannot run %s: %s", helper, strerror(error));
+}
+
+int tool_run_helper(const struct cli_command *root, int argc, char **argv,
+                    int (*run)(const struct cli_call *call))
+{
+    const struct cli_program program = {
+        .root = *root, .usage_exit_code = TOOL_EXIT_USAGE, .usage_suffix = CODE_SUFFIX_USAGE};
+    struct cli_call call;
+    cli_report_take();
+    int status = cli_parse(&program, argc, argv, &call);
+    if (status == CLI_CONTINUE) {
+        // lunvm has set the variable, but records no event.
+        unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
+        command_event_begin(lunvm_command_rows, &call);
+        status = run(&call);
+        command_event_end(status == TOOL_EXIT_OK);
+        cli_call_release(&call);
+    }
+    return tool_outcome_end(status);
 }

@@ -20,12 +20,12 @@
 #include "fs/protocol/detailed_status.h"
 #include "fs/protocol/export_link.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_record.h"
 
 // The one at our socket, whoever else has the file. `file` stands on the same volume.
 static bool end_export(const char *file, const char *socket, struct text *why)
@@ -228,15 +228,15 @@ static size_t socket_number(const struct disk_exports *exports, unsigned index)
 
 static bool note_serial(struct disk_exports *exports, unsigned index, struct text *why)
 {
-    return disk_serials_find(exports->vm, exports->vm->disks[index],
-                             exports->serials[socket_number(exports, index)], why);
+    return vm_record_find_serial(exports->vm, exports->vm->disks[index],
+                                 exports->serials[socket_number(exports, index)], why);
 }
 
 void disk_exports_serial(const struct disk_exports *exports, unsigned index,
                          char serial[DISK_SERIAL_BYTES])
 {
     TEXT(why, PATH_MAX + 200);
-    if (disk_serials_find(exports->vm, exports->vm->disks[index], serial, &why))
+    if (vm_record_find_serial(exports->vm, exports->vm->disks[index], serial, &why))
         return;
     vm_log("%s", why.bytes);
     text_copy(serial, DISK_SERIAL_BYTES, exports->serials[socket_number(exports, index)]);
@@ -275,7 +275,7 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
 {
     // A VM also starts on a full volume. Unrecorded disks then have their default numbers.
     TEXT(ignored, 1); // reading the numbers below reports any damage
-    disk_serials_record(exports->vm, &ignored);
+    vm_record_note_serials(exports->vm, &ignored);
     disk_exports_end_leftovers(exports);
     exports->used[exports->count] = choose_socket(exports);
     bool is_done = note_serial(exports, exports->count, why) &&

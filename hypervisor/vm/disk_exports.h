@@ -5,8 +5,8 @@
 
 #include <stdbool.h>
 
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_record.h"
 
 struct json_object;
 

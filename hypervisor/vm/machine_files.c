@@ -228,6 +228,41 @@ bool machine_directory_remove_hidden(const char *directory, const char *id, stru
            (is_there > 0 && is_locked && machine_directory_discard(partial.bytes, why));
 }
 
+// True also if that cannot be told.
+static bool may_have_beside(const char *directory, const char *ending)
+{
+    struct stat found;
+    TEXT(path, PATH_MAX + 16);
+    const char *name = strrchr(directory, '/') + 1;
+    text_add(&path, "%.*s.%s.%s", (int)(name - directory), directory, name, ending);
+    return lstat(path.bytes, &found) == 0 || (errno != ENOENT && errno != ENAMETOOLONG);
+}
+
+// `lunfs clone` uses the same hidden name, under a lock of its own.
+static bool discard_stage(const char *directory, struct text *why)
+{
+    NAME_LOCK(lock);
+    TEXT(partial, PATH_MAX + 16);
+    machine_directory_name_partial(directory, &partial);
+    return !(may_have_beside(directory, "partial") || may_have_beside(directory, "cloning")) ||
+           ((name_lock_acquire_of_clones(&lock, directory, why) ||
+             full_volume_is_cause(lock.file)) &&
+            machine_directory_discard(partial.bytes, why));
+}
+
+// A VM's clone is made by `lunfs clone`, so its hidden directory has a hidden one too.
+bool machine_directory_remove_unfinished(const char *directory, struct text *why)
+{
+    NAME_LOCK(lock);
+    TEXT(partial, PATH_MAX + 16);
+    machine_directory_name_partial(directory, &partial);
+    return !(may_have_beside(directory, "partial") || may_have_beside(directory, "lock") ||
+             may_have_beside(partial.bytes, "partial") ||
+             may_have_beside(partial.bytes, "cloning")) ||
+           (lock_to_remove(&lock, directory, why) && discard_stage(partial.bytes, why) &&
+            discard_stage(directory, why));
+}
+
 bool machine_directory_remove_partial(const char *directory, struct text *why)
 {
     NAME_LOCK(lock);

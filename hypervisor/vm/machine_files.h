@@ -28,6 +28,8 @@ void machine_directory_name_partial(const char *target, struct text *partial);
 // Removes only what one of these has left beside `directory` when it was killed, and the
 // folder of a warm import.
 bool machine_directory_remove_partial(const char *directory, struct text *why);
+// The same, but a warm import stays. CODE_BUSY while another command has the name.
+bool machine_directory_remove_unfinished(const char *directory, struct text *why);
 // The hidden folder beside `target` in which a warm import keeps its disks between two commands.
 void machine_directory_name_warm(const char *target, struct text *path);
 // False if such an import is going to create `target`.

@@ -37,25 +37,21 @@ static int open_locked(const struct name_lock *lock)
     return result;
 }
 
-static bool acquire(struct name_lock *lock, const char *directory, int tries)
+static bool acquire(struct name_lock *lock, const char *directory, const char *ending,
+                    struct text *why)
 {
     char name[NAME_MAX + 1] = "";
     lock->parent = path_named_parent(directory, name);
-    snprintf(lock->name, sizeof(lock->name), ".%.240s.lock", name);
+    snprintf(lock->name, sizeof(lock->name), ".%.240s.%s", name, ending);
     lock->file = lock->parent >= 0 ? open_locked(lock) : lock->parent;
     // The child of a killed command (signal_cleanup.h) holds the lock a moment longer.
-    for (int i = 1; i < tries && lock->file == -EAGAIN; i++) {
+    for (int i = 1; i < TRIES && lock->file == -EAGAIN; i++) {
         usleep(REST_US);
         lock->file = open_locked(lock);
     }
     if (lock->file < 0 && lock->parent >= 0)
         close(lock->parent);
-    return lock->file >= 0;
-}
-
-bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why)
-{
-    if (acquire(lock, directory, TRIES))
+    if (lock->file >= 0)
         return true;
     text_fail(why, lock->file == -EAGAIN ? CODE_BUSY : code_of_errno(lock->file), "%s: %s",
               directory,
@@ -64,19 +60,19 @@ bool name_lock_acquire(struct name_lock *lock, const char *directory, struct tex
     return false;
 }
 
-bool name_lock_try(struct name_lock *lock, const char *directory)
+bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why)
 {
-    return acquire(lock, directory, 1);
+    return acquire(lock, directory, "lock", why);
+}
+
+bool name_lock_acquire_of_clones(struct name_lock *lock, const char *directory, struct text *why)
+{
+    return acquire(lock, directory, "cloning", why);
 }
 
 void name_lock_release(struct name_lock *lock)
 {
     unlinkat(lock->parent, lock->name, 0);
-    name_lock_abandon(lock);
-}
-
-void name_lock_abandon(struct name_lock *lock)
-{
     close(lock->file);
     close(lock->parent);
 }

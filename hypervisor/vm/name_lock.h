@@ -16,9 +16,7 @@ struct name_lock {
 
 // Waits half a second at most. False with one sentence in `why`, and -errno in lock->file.
 bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why);
-// Does not wait.
-bool name_lock_try(struct name_lock *lock, const char *directory);
+// The same for the lock that `lunfs clone` has on the name (fs/trees/tool_tree_lock.h).
+bool name_lock_acquire_of_clones(struct name_lock *lock, const char *directory, struct text *why);
 // Removes the file.
 void name_lock_release(struct name_lock *lock);
-// Leaves the file, as a kill does.
-void name_lock_abandon(struct name_lock *lock);

@@ -22,6 +22,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/record/disk_records.h"
 #include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_original.h"
@@ -218,6 +219,13 @@ static bool read_disks(struct vm *vm, struct json_object *value)
     return is_list;
 }
 
+// vm_record.c reads them when they are needed.
+static bool read_disk_records(struct vm *vm, struct json_object *value)
+{
+    (void)vm;
+    return disk_records_are_valid(value);
+}
+
 static bool read_medium(struct vm *vm, struct machine_cdrom *drive, struct json_object *value)
 {
     const char *name = text_of(value);
@@ -362,7 +370,7 @@ static const struct member {
     const char *rule;
     bool is_needed;
 } members[] = {
-    {"version", read_version, "must be 1 to 4", true},
+    {"version", read_version, "must be 1 to 5", true},
     {"memory_bytes", read_memory, memory_rule, true},
     {"memory_added_bytes", read_added, "must be at most 1 TiB, in steps of 2 MiB", false},
     {"memory_max_bytes", read_memory_max, memory_rule, false},
@@ -379,6 +387,8 @@ static const struct member {
     {"disks", read_disks, "must be a list of at most 16 file names", false},
     {"disk_slots", read_disk_slots, "must be an object with a number from 8 to 23 for each disk",
      false},
+    {DISK_RECORDS_MEMBER, read_disk_records,
+     "must be an object with vm and disks, a list of objects with id and file", false},
     {"cdrom", read_cdrom, "must be a file name, or \"\" for an empty drive", false},
     {"second_cdrom", read_second_cdrom, "must be a file name, or \"\" for an empty drive", false},
     {"on_disk_loss", read_loss, "must be pause, run or stop", false},

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A machine that has a directory on the volume: any node can start it, one at a time.
 //
-//   DIRECTORY/vm.json    what it is; replaced as a whole
+//   DIRECTORY/vm.json    what it is, and which disks it owns; replaced as a whole (vm_record.h)
 //             running    whoever runs or changes it holds a lock on this file, which goes with him,
 //                        and has written there which node that is, and in which group it is reached
 //             state      of a machine that is saved (docs/internals/live-migration.md)
-//             serials.json   the serial numbers of its disks (disk_serials.h)
 //             kernel, initrd, disk0.raw ...
 //
 //   /run/lunvm/NAME-INODE/   of the node that runs it: sockets of its disks, its console and its
@@ -27,7 +26,8 @@ struct vm_glance;
 struct vm_runner;
 
 enum {
-    VM_VERSION = 4, // of vm.json; each is written with the lowest version that has its members
+    VM_VERSION =
+        5, // of vm.json. A description alone has the lowest of 1 to 4 that has its members.
     VM_STRINGS_MAX = 40,
     VM_RUN_NAME_LENGTH = 40, // of the name in its folder below VM_RUN
     VM_RUN_NAME_BYTES = VM_RUN_NAME_LENGTH + 32,
@@ -132,7 +132,7 @@ void vm_adopt(struct vm *vm, struct vm *derived);
 void vm_pending_replace(struct vm *vm, struct json_object *pending);
 void vm_pending_set(struct vm *vm, const char *member, struct json_object *value);
 void vm_pending_drop(struct vm *vm, const char *member);
-// What vm.json says; the caller's.
+// What vm.json says, without the records of the disks; the caller's.
 struct json_object *vm_describe(const struct vm *vm);
 // Writes vm.json into `directory`, the machine's or one that will become it: after a crash the old
 // one is there or the new one. It also works on a full volume (base/space/full_volume.h).
@@ -166,13 +166,11 @@ uint64_t vm_demand_bytes(const struct vm *vm);
 #define VM_SPOOL         ".memory" // of one that moves through the volume
 #define VM_LOCK          "running"
 #define VM_UNPACKING     ".backup-next" // a link, while a backup is being unpacked
-#define VM_SERIALS       "serials.json"
 #define VM_CLOCK         "clock.json"
 #define VM_GENERATION    "generation.json"
 #define VM_NOTES         "vm.notes"
 #define VM_SNAPSHOT_TREE "snapshots.json"
 #define VM_LABELS        "labels.json"
-#define VM_DISK_LIST     "disks.json"
 #define VM_TOLERANCE     "tolerance.json"
 
 // Extended attributes of VM_LOCK (hypervisor/vm/status/run_record.h).
@@ -233,6 +231,8 @@ struct vm_runner {
     char group[VM_GROUP_BYTES]; // where other nodes reach the keeper: hypervisor/link/far_line.h
 };
 void vm_find_runner(const struct vm *vm, struct vm_runner *runner);
+// Who has locked it last, which differs for each lock. False if that cannot be read.
+bool vm_find_last_holder(const struct vm *vm, struct vm_runner *holder);
 // This node, and a new group. False: the host has no random numbers.
 bool vm_choose_runner(struct vm_runner *runner);
 // The machine is to move: its lock is shared from now on, with whoever knows the group of this run.

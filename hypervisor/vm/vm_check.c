@@ -14,6 +14,7 @@
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/record/earlier_layout.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_labels.h"
 #include "hypervisor/vm/vm_nics.h"
@@ -142,22 +143,12 @@ static bool check_not_of_template(const char *path, struct text *why)
 
 bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)
 {
-    static const char *const reserved[] = {VM_DESCRIPTION,
-                                           VM_LOCK,
-                                           VM_STATE,
-                                           VM_SPOOL,
-                                           VM_SERIALS,
-                                           VM_UEFI_CODE,
-                                           VM_UEFI_SECURE_CODE,
-                                           VM_UEFI_SMM_CODE,
-                                           VM_UEFI_VARIABLES,
-                                           VM_TPM_STATE,
-                                           VM_CLOCK,
-                                           VM_GENERATION,
-                                           VM_NOTES,
-                                           VM_LABELS,
-                                           VM_TOLERANCE,
-                                           VM_SNAPSHOT_TREE};
+    static const char *const reserved[] = {
+        VM_DESCRIPTION,   VM_LOCK,           VM_STATE,     VM_SPOOL,
+        EARLIER_SERIALS,  EARLIER_DISK_LIST, VM_UEFI_CODE, VM_UEFI_SECURE_CODE,
+        VM_UEFI_SMM_CODE, VM_UEFI_VARIABLES, VM_TPM_STATE, VM_CLOCK,
+        VM_GENERATION,    VM_NOTES,          VM_LABELS,    VM_TOLERANCE,
+        VM_SNAPSHOT_TREE};
     const char *name = vm_inside(vm, path);
     for (size_t i = 0; name != NULL && i < sizeof(reserved) / sizeof(reserved[0]); i++) {
         if (strcmp(name, reserved[i]) == 0) {

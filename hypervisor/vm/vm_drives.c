@@ -233,6 +233,27 @@ bool vm_medium_check(const char *path, struct text *why)
     return false;
 }
 
+// The contents of a file that the VM's owner may not use are not looked at.
+bool vm_medium_is_lost(const struct vm *vm, unsigned drive, struct text *how)
+{
+    const char *file = vm->machine.cdroms[drive].file;
+    struct stat medium, home;
+    TEXT(problem, 2 * PATH_MAX);
+    if (file == NULL)
+        return false;
+    if (stat(file, &medium) != 0) {
+        if (errno == ENOENT || errno == ENOTDIR)
+            text_add(how, "the CD image %s no longer exists", file);
+    } else if (vm_access_check(vm, file, &problem) == VM_ACCESS_DENIED) {
+        return false;
+    } else if (stat(vm->directory, &home) == 0 && home.st_dev != medium.st_dev) {
+        text_add(how, "the CD image %s is not on the VM's volume", file);
+    } else if (!vm_medium_check(file, &problem) && problem.code == CODE_IMAGE) {
+        text_add(how, "%s", problem.bytes);
+    }
+    return how->length > 0;
+}
+
 bool vm_medium_check_own(const struct vm *vm, struct text *why)
 {
     for (unsigned drive = 0; drive < MACHINE_CDROMS_MAX; drive++) {

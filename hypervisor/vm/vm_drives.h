@@ -41,6 +41,9 @@ void vm_swap_disk_buses(struct vm *vm, unsigned index);
 bool vm_medium_check(const char *path, struct text *why);
 // The same for the VM's own media, if it has any, with advice.
 bool vm_medium_check_own(const struct vm *vm, struct text *why);
+// Whether the drive's image certainly cannot be used: it is gone or damaged, or not on the VM's
+// volume. `how` then gets a sentence.
+bool vm_medium_is_lost(const struct vm *vm, unsigned drive, struct text *how);
 // Checks the file `wish`, and gives its name for the description of a VM in `directory`. A file
 // that is not on that volume is copied into the directory, unless an equal copy is there.
 bool vm_medium_take_in(const char *directory, const char *wish, char name[PATH_MAX],

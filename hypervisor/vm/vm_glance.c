@@ -37,7 +37,7 @@ void vm_glance_end(struct vm_glance *glance)
     glance->folder[0] = '\0';
 }
 
-static void enter_folder(struct vm_glance *glance, const char *directory, size_t length)
+void vm_glance_enter(struct vm_glance *glance, const char *directory, size_t length)
 {
     if (strncmp(glance->folder, directory, length) == 0 && glance->folder[length] == '\0')
         return;
@@ -103,7 +103,7 @@ static bool load(struct vm_glance *glance, struct vm *vm, const char *directory)
     if (slash == NULL || slash == directory || slash - directory >= PATH_MAX)
         return false;
     const char *name = slash + 1;
-    enter_folder(glance, directory, (size_t)(slash - directory));
+    vm_glance_enter(glance, directory, (size_t)(slash - directory));
     if (!ask_for_files(glance, name))
         return false;
     const struct peek_answer *folder = peek_find(&glance->files, PEEK_STATUS, name, "", "");

@@ -22,7 +22,11 @@ struct vm_glance {
 // As vm_load_briefly. The VM refers to `glance` until it is unloaded.
 bool vm_glance_load(struct vm_glance *glance, struct vm *vm, const char *directory,
                     struct text *why);
+// Opens the folder that the first `length` bytes of `directory` name, unless it is open.
+void vm_glance_enter(struct vm_glance *glance, const char *directory, size_t length);
 void vm_glance_end(struct vm_glance *glance);
+#define VM_GLANCE(name)                                                                            \
+    __attribute__((cleanup(vm_glance_end))) struct vm_glance name = {.folder = ""}
 // What was seen of a file in the VM's directory: that it is missing (ENOENT), or a regular file
 // with one name. NULL if nothing is known, as for every VM that was loaded in another way.
 const struct peek_answer *vm_glance_find(const struct vm *vm, enum peek_kind kind, const char *name,

@@ -126,6 +126,14 @@ void vm_find_runner(const struct vm *vm, struct vm_runner *runner)
         close(file);
 }
 
+bool vm_find_last_holder(const struct vm *vm, struct vm_runner *holder)
+{
+    CLEANUP_CLOSE int file = open_lock(vm, O_RDONLY);
+    if (file >= 0)
+        read_runner(file, holder);
+    return file >= 0 && *holder->group != '\0';
+}
+
 static bool is_run_part_locked(int file)
 {
     struct flock held = run_part;

@@ -10,7 +10,6 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/card_pool.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_access.h"
@@ -116,9 +115,7 @@ bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why
         text_fail(why, CODE_EXISTS, "%s: the VM already has this disk", wish);
     else if (make_disk(vm, wish, name, why)) {
         *is_new = strchr(name, '/') == NULL;
-        if (*is_new)
-            disk_serials_forget(vm, name);
-        else if (!vm_check_disk_name(vm, name, why) || !vm_access_grant(vm, name, why))
+        if (!*is_new && (!vm_check_disk_name(vm, name, why) || !vm_access_grant(vm, name, why)))
             return false;
         vm->disks[vm->disk_count++] = vm_keep_path(vm, name);
         return true;

@@ -15,9 +15,9 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
+#include "hypervisor/vm/vm_record.h"
 #include "hypervisor/vm/vm_settings.h"
 
 // What stands in the machine's directory is named without it, so that this can be renamed.
@@ -171,10 +171,9 @@ static bool keep_origin(int file, const struct vm_origin *origin)
            fchmod(file, origin->mode) == 0;
 }
 
-static bool write_to(int folder, const struct vm *vm)
+static bool write_to(int folder, const struct vm *vm, struct json_object *json)
 {
     struct draft draft;
-    CLEANUP_JSON struct json_object *json = vm_describe(vm);
     const char *text =
         json_record_encode(json, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, NULL);
     if (text == NULL)
@@ -209,18 +208,14 @@ static bool check_runner(const struct vm *vm, struct text *why)
     return false;
 }
 
-bool vm_save(const struct vm *vm, const char *directory, struct text *why)
+bool vm_store(const struct vm *vm, int folder, const char *directory, struct json_object *json,
+              struct text *why)
 {
-    CLEANUP_CLOSE int found = path_named_find(directory, R_OK | W_OK);
-    CLEANUP_CLOSE int folder =
-        found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
-    if (folder >= 0 && !check_runner(vm, why))
+    if (!check_runner(vm, why))
         return false;
-    bool is_saved = folder >= 0 && write_to(folder, vm);
-    if (is_saved)
-        vm_access_update(vm, folder);
-    else
-        text_fail(why, code_of_errno(errno), "%s/" VM_DESCRIPTION ": %s", directory,
-                  path_beneath_error_text(-errno));
-    return is_saved;
+    if (write_to(folder, vm, json))
+        return true;
+    text_fail(why, code_of_errno(errno), "%s/" VM_DESCRIPTION ": %s", directory,
+              path_beneath_error_text(-errno));
+    return false;
 }

@@ -11,11 +11,14 @@ export VOLUME=$RUN_DIR/volume SECOND=$RUN_DIR/second
 # volume_make DIRECTORY
 volume_make() {
     mkdir "$1"
-    truncate --size 256M "$1.lun"
-    mkfs.lunfs -q -N 1 "$1.lun"
-    mount.lunfs "$1.lun" "$1" -o "local,log=$RUN_DIR/log"
+    local lun=$RUN_DIR/luns/${1##*/}
+    truncate --size "${VOLUME_SIZE:-256M}" "$lun"
+    mkfs.lunfs -q -N 1 "$lun"
+    mount.lunfs "$lun" "$1" -o "local,log=$RUN_DIR/log"
 }
 
+mkdir luns
+mount -t tmpfs luns luns
 volume_make "$VOLUME"
 volume_make "$SECOND"
 mkdir "$VOLUME/vms"

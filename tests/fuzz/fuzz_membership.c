@@ -35,7 +35,7 @@ static const char *const marks[] = {
     "STRANGER",  "ECHO",    "CHOICE", "a view", "a guard's word", NULL,
 };
 
-static const uint8_t volume_id[16] = "a volume to fuzz";
+[[gnu::nonstring]] static const uint8_t volume_id[16] = "a volume to fuzz";
 
 // What the machine has sent comes back in order.
 struct sent {

@@ -99,7 +99,7 @@ endif
 fuzz-programs: $(addprefix $(BUILD)/tests/libfuzzer-,$(FUZZ_TARGETS))
 
 fuzz-build:
-	@$(MAKE) --no-print-directory -s -j2 BUILD=$(BUILD)/fuzz CC=clang SAN=address,undefined FUZZ=1 \
+	@$(MAKE) --no-print-directory -s -j2 BUILD=$(BUILD)/fuzz CC=clang-22 SAN=address,undefined FUZZ=1 \
 	    OPTIMISE="-O1 -gline-tables-only" fuzz-programs
 
 # SECONDS=n: how long each target is tried; new inputs go to build/fuzz/corpus.

@@ -26,7 +26,7 @@ $(BUILD)/tests/ledger-slow.rom: ROM_FLAGS := -DPAUSE_MS=2000
 $(ROMS): $(ROM_SOURCES) $(wildcard tests/ha/guest/*.h) tests/payload/payload.h tests/payload/rom.ld
 	@mkdir -p $(@D)
 	@echo "  CC      $@"
-	@gcc -std=gnu11 -O1 $(WARNINGS) $(ROM_FLAGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
+	@gcc -std=gnu23 -O1 $(WARNINGS) $(ROM_FLAGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
 	    -mgeneral-regs-only -fno-stack-protector -fcf-protection=none -fno-strict-aliasing \
 	    -Wl,-T,tests/payload/rom.ld,--build-id=none -o $@ $(filter %.c %.S,$^)
 

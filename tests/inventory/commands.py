@@ -430,7 +430,8 @@ def add_backup_job(choice):
         need(vm and not vm.has_backup_job)
         vm.has_backup_job = True
     return Command(f"lunvm backup-job add {job_of(choice.vm)} --place vault --vm {choice.address()} "
-                   f"--keep {BACKUPS_KEPT} --full-every {BACKUPS_IN_CHAIN}", effect, steps=("one", "killed", "full"))
+                   f"--interval 365d --keep {BACKUPS_KEPT} --full-every {BACKUPS_IN_CHAIN}", effect,
+                   steps=("one", "killed", "full"))
 
 
 @command(6)

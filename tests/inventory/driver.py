@@ -4,7 +4,7 @@ import random
 import sys
 
 import commands
-from cluster import NODES
+from cluster import NODES, Process
 from model import Fault
 from observation import remains
 from steps import Run
@@ -23,6 +23,8 @@ def delete_everything(run):
             do(commands.remove_image)
         else:
             do(commands.stop if vm.host else commands.delete, vm)
+    if not Process(NODES[0], "lunvm trash empty").wait():  # a VM in it keeps its schedules
+        raise Fault("the trash cannot be emptied")
     if paths := remains(NODES[0]):
         raise Fault(f"left over: {paths}")
 

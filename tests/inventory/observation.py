@@ -56,9 +56,9 @@ def disks_of_snapshot(node, folder):
         path = seen_by(node, os.readlink(path)) if os.path.islink(path) else path
         volume = os.path.relpath(path, seen_by(node, "")).split("/")[0]
         return [name, volume if name in outside else None, *read_disk(path)]
-    entries = load(f"{folder}/disks.json")["disks"] if os.path.exists(f"{folder}/disks.json") else []
-    outside = [entry["file"] for entry in entries if entry.get("outside")]
-    attached = load(f"{folder}/vm.json")["disks"]
+    stored = load(f"{folder}/vm.json")
+    outside = [entry["file"] for entry in stored["disk_records"]["disks"] if entry.get("outside")]
+    attached = stored["disks"]
     unused = [name for name in glob.glob("*.raw", root_dir=folder) if name not in attached]
     return {"attached": [row(name) for name in attached], "unused": [row(name) for name in unused]}
 
@@ -112,7 +112,7 @@ def observe(node):
     observe_backups(node, facts)
     records = contents(node, "*/.replication/*/record.json")
     observe_replication(node, ask(node, "lunfs replicate list --json", records, records and places), facts)
-    records = contents(node, "*/.lunfs-schedules/*.json")
+    records = contents(node, "*/.lunvm/schedules/*.json")
     for row in ask(node, "lunfs schedule list --json", records, records and places):
         state = "new" if row["state"] == "overdue" else row["state"]  # no timer runs
         facts[f"schedule of {row['vm_id']}"] = [place_of(row["directory"]), state]
@@ -127,6 +127,6 @@ def guest_counters(node, disk):
 
 def remains(node):
     """The files that should be gone when all VMs are."""
-    patterns = [".lunfs-annex/*", ".lunvm/transfers/*.json", ".lunfs-schedules/*.json", ".replication/*/record.json"]
+    patterns = [".lunfs-annex/*", ".lunvm/transfers/*.json", ".lunvm/schedules/*.json", ".replication/*/record.json"]
     return [path for volume in VOLUMES for pattern in patterns
             for path in glob.glob(f"{volume}/{pattern}", root_dir=seen_by(node, ""))]

@@ -25,11 +25,12 @@ void halting_reach(enum move_step step)
 int real_poll(struct pollfd *files, nfds_t count, int patience_ms) __asm__("__real_poll");
 int patient_poll(struct pollfd *files, nfds_t count, int patience_ms) __asm__("__wrap_poll");
 
-// No other thread besides a process's first one polls.
+// The loader's thread polls two files. The supervisor's control thread polls one, and must go on.
 int patient_poll(struct pollfd *files, nfds_t count, int patience_ms)
 {
     int news = real_poll(files, count, patience_ms);
-    while (news == 0 && gettid() != getpid() && access("/run/only-on-demand", F_OK) == 0)
+    while (news == 0 && count == 2 && gettid() != getpid() &&
+           access("/run/only-on-demand", F_OK) == 0)
         news = real_poll(files, count, 50);
     return news;
 }

@@ -39,7 +39,8 @@ root_create() {
     # npm reaches the registry that it does on this host, and trusts the same certificates.
     mkdir -p "$ROOT/usr/local/share"
     [ ! -d /usr/local/share/ca-certificates ] || cp -rL /usr/local/share/ca-certificates "$ROOT/usr/local/share/"
-    ! command -v npm > /dev/null || echo "registry=$(npm config get registry)" > "$ROOT/root/.npmrc"
+    ! command -v npm > /dev/null ||
+        printf '%s\n' "registry=$(npm config get registry)" cafile=/etc/ssl/certs/ca-certificates.crt > "$ROOT/root/.npmrc"
     # A copy, because apt locks the folder and tests run side by side.
     cp -a "$CACHE/archives/." "$ROOT/var/cache/apt/archives/"
 }
@@ -48,6 +49,32 @@ root_create() {
 root_bind() {
     mkdir -p "$ROOT$2"
     mount --bind -o "${3:-rw}" "$1" "$ROOT$2"
+}
+
+# root_add_security RELEASE: the suite that an installed Debian has too, from this host's mirror. clang 22 is only there.
+root_add_security() {
+    local mirror
+    # shellcheck disable=SC2016 # apt replaces the field
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian-Security' 'Identifier: Packages' | sed -n 1p)
+    echo "deb ${mirror:?apt has no source for security updates} $1-security main" >> "$ROOT/etc/apt/sources.list"
+}
+
+# This host's GCC and Node.js, which Debian lacks. They then use the root's headers and libraries.
+root_lend_toolchain() {
+    local gcc node library
+    gcc=$(realpath "$(dirname "$(gcc -print-prog-name=cc1)")/../../../..")
+    node=$(node -p process.execPath)
+    root_bind "$gcc" /opt/host/gcc ro
+    root_bind "$(dirname "$node")" /opt/host/node ro
+    root_bind "$(dirname "$(realpath "$(command -v npm)")")/.." /opt/host/npm ro
+    mkdir -p "$ROOT/usr/local/bin" "$ROOT/usr/local/lib"
+    printf '#!/bin/sh\nexec /opt/host/gcc/bin/%s-gcc --sysroot=/ "$@"\n' "$(gcc -dumpmachine)" > "$ROOT/usr/local/bin/gcc"
+    chmod +x "$ROOT/usr/local/bin/gcc"
+    ln -sf gcc "$ROOT/usr/local/bin/cc"
+    ln -sf /opt/host/node/node "$ROOT/usr/local/bin/node"
+    ln -sf /opt/host/npm/bin/npm-cli.js "$ROOT/usr/local/bin/npm"
+    for library in $(ldd "$node" | awk '$1 ~ /^lib(atomic|stdc\+\+|gcc_s)\./ { print $3 }'); do cp "$library" "$ROOT/usr/local/lib/"; done
+    root_run ldconfig
 }
 
 # What the tests need inside the root: this host's devices, and a /tmp with all that an overlay lacks.
@@ -67,7 +94,7 @@ root_keep_downloads() {
 root_run() {
     # shellcheck disable=SC2016 # the inner shell expands
     unshare --mount --propagation private sh -ec 'cd "$0"; pivot_root . mnt; umount --lazy /mnt; exec "$@"' \
-        "$ROOT" env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
+        "$ROOT" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
         DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS:-}" bash -euo pipefail -c "$1"
 }
 

@@ -9,6 +9,6 @@ $(BUILD)/tests/payload-slow.rom: PAYLOAD_FLAGS := -DPAYLOAD_TICK_MS=50
 $(PAYLOADS): $(PAYLOAD_SOURCES) tests/payload/payload.h tests/payload/rom.ld
 	@mkdir -p $(@D)
 	@echo "  CC      $@"
-	@gcc -std=gnu11 -O1 $(WARNINGS) $(PAYLOAD_FLAGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
+	@gcc -std=gnu23 -O1 $(WARNINGS) $(PAYLOAD_FLAGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
 	    -mgeneral-regs-only -fno-stack-protector -fcf-protection=none -fno-strict-aliasing \
 	    -Wl,-T,tests/payload/rom.ld,--build-id=none -o $@ $(PAYLOAD_SOURCES)

@@ -129,7 +129,7 @@ static void appends(void **state)
 static void vectors(void **state)
 {
     int file = workplace_file("file", "");
-    char a[3] = "abc", b[5000], back[5003];
+    [[gnu::nonstring]] char a[3] = "abc", b[5000], back[5003];
     struct iovec vector[2] = {{a, 3}, {b, sizeof(b)}};
 
     (void)state;

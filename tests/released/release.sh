@@ -42,7 +42,8 @@ has_release() {
     git -C "$REPOSITORY" cat-file -e "$RELEASE^{commit}" 2> /dev/null
 }
 
-# Without optimisation, which takes most of a compiler's time. A later compiler may have more warnings.
+# Without optimisation, which takes most of a compiler's time. A later compiler may have more warnings,
+# and clears less of a union than that of the release.
 _release_make() {
     local programs
     read -r -d '' -a programs <<< "${RELEASE_PROGRAMS[$RELEASE]}" || true
@@ -51,7 +52,8 @@ _release_make() {
         git -C "$REPOSITORY" archive "$RELEASE" | tar -x -C "$RELEASE_SOURCE" || return
         touch "$RELEASE_SOURCE/unpacked"
     fi
-    env -u MAKEFLAGS -u MAKELEVEL -u SAN -u SABOTAGE make -s -j1 -C "$RELEASE_SOURCE" BUILD=build WERROR= \
+    env -u MAKEFLAGS -u MAKELEVEL -u SAN -u SABOTAGE make -s -j1 -C "$RELEASE_SOURCE" BUILD=build \
+        WARNINGS='-w -fzero-init-padding-bits=all' \
         OPTIMISE="${RELEASE_OPTIMISE:--O0}" "${programs[@]/#/build/}" > "$RELEASE_SOURCE/log" 2>&1 ||
         { tail "$RELEASE_SOURCE/log" && return 1; }
     echo "${programs[*]}" > "$RELEASE_SOURCE/built"

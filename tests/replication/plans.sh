@@ -4,8 +4,8 @@
 # config. Source this file after sites.sh. The VMs run tests/ha/guest/idle_rom.c on QEMU; with PLANS_KVM,
 # the ledger guest on the compact engine.
 #
-# lunfs and lunvm are reached through wrappers. These note the order of starts and stops, make a last
-# write to a VM's disk as it stops, note checksums of the disks, and can interrupt a command.
+# lunfs and lunvm are reached through wrappers, and lunvm-plan runs a hook (tests/changes/hooked.c). These note the order
+# of starts and stops, make a last write to a VM's disk as it stops, note checksums of the disks, and can interrupt a command.
 # shellcheck disable=SC2016,SC2034 # scripts for a node's shell; results for the tests
 VMS=$MOUNT/vms
 CLONES=$MOUNT/.lunvm/plans/shop/test
@@ -17,16 +17,21 @@ _wrapper() {
     local program=$1
     shift
     [ "$1" != plan ] || exec "$program" "$@"
-    local call="$HOSTNAME ${program##*/} $*" status=0
+    local call="$HOSTNAME ${program##*/} $*" caller=$PPID status=0
     _wrapper_trap before
     [ "$1" != start ] || echo "start ${2##*/} $(_wrapper_sum "$2")" >> "$RUN_DIR/order"
     "$program" "$@" || status=$?
-    if [ "$1 $status" = "stop 0" ] && [[ $* != *--force* ]]; then
-        head -c 4096 /dev/urandom | dd of="$2/disk1.raw" conv=notrunc,fsync status=none
-        echo "stop ${2##*/} $(_wrapper_sum "$2")" >> "$RUN_DIR/order"
-    fi
     _wrapper_trap after
     return "$status"
+}
+
+_hook() {
+    local call="$HOSTNAME lunvm $2 $3" caller=$4
+    if [ "$1 $2" = "after stop" ]; then
+        head -c 4096 /dev/urandom | dd of="$3/disk1.raw" conv=notrunc,fsync status=none
+        echo "stop ${3##*/} $(_wrapper_sum "$3")" >> "$RUN_DIR/order"
+    fi
+    _wrapper_trap "$1"
 }
 
 _wrapper_sum() {
@@ -35,22 +40,28 @@ _wrapper_sum() {
 
 _wrapper_trap() {
     [ -e "$RUN_DIR/trap" ] && [[ "$1 $call" =~ $(< "$RUN_DIR/trap") ]] || return 0
-    echo "$PPID" > /run/trapped.pid
+    echo "$caller" > /run/trapped.pid
     mv "$RUN_DIR/trap" "$RUN_DIR/trapped"
     exec sleep infinity
 }
 
+# _wrapper_install NAME COMMAND...
+_wrapper_install() {
+    {
+        echo '#!/bin/bash'
+        declare -p RUN_DIR
+        declare -f _wrapper _hook _wrapper_sum _wrapper_trap
+        printf '%q ' "${@:2}"
+        echo '"$@"'
+    } | install /dev/stdin "$RUN_DIR/wrappers/$1"
+}
+
 _wrappers_make() {
-    local program
     mkdir "$RUN_DIR/wrappers"
-    for program in "$BUILD/lunfs" "$BUILD/lunvm"; do
-        {
-            echo '#!/bin/bash'
-            declare -p RUN_DIR
-            declare -f _wrapper _wrapper_sum _wrapper_trap
-            printf '_wrapper %q "$@"\n' "$program"
-        } | install /dev/stdin "$RUN_DIR/wrappers/${program##*/}"
-    done
+    _wrapper_install lunfs _wrapper "$BUILD/lunfs"
+    _wrapper_install lunvm _wrapper "$BUILD/lunvm"
+    _wrapper_install lunvm-hook _hook
+    mount --bind "$TESTS/hooked/lunvm-plan" "$BUILD/lunvm-plan"
     PATH=$RUN_DIR/wrappers:$PATH
 }
 

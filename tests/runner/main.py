@@ -96,7 +96,11 @@ def print_summary(finished, seconds, logs):
     for name, result in finished.items():
         if result.failures:
             print_excerpt(logs / f"{name}.log")
-    print(*failures, f"{seconds:.0f} s in all", sep="\n")
+    causes = []
+    for name in [name for name, result in finished.items() if result.failures][:3]:
+        with contextlib.suppress(FileNotFoundError):
+            causes += results.first_failure((logs / f"{name}.log").read_text(errors="replace"))
+    print(*causes, *failures, f"{seconds:.0f} s in all", sep="\n")
     print(f"{sum(result.passed for result in finished.values())} passed, {len(failures)} failed, {len(skips)} skipped")
 
 

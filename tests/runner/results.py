@@ -71,6 +71,12 @@ def judge(part, log, status, allowed_skips):
     return result
 
 
+def first_failure(log):
+    """The last lines of the first test that has failed. Later failures often follow from it."""
+    found = re.search(r"((?:^#.*\n){0,6})not ok ", log, re.M)
+    return [f"    {line[:400]}" for line in found[1].splitlines()] if found else []
+
+
 def excerpt(log):
     """The lines around each failure and after the last result, without those of the tests that passed."""
     lines = log.splitlines()

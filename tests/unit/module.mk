@@ -31,6 +31,11 @@ tests/unit/test_due_jobs_SOURCES   := tests/unit/base/test_due_jobs.c
 tests/unit/test_due_jobs_LIBRARIES := base
 tests/unit/test_due_jobs_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_job_policy
+tests/unit/test_job_policy_SOURCES   := tests/unit/base/test_job_policy.c
+tests/unit/test_job_policy_LIBRARIES := base
+tests/unit/test_job_policy_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_ssh
 tests/unit/test_ssh_SOURCES   := tests/unit/base/test_ssh.c
 tests/unit/test_ssh_LIBRARIES := base
@@ -102,7 +107,7 @@ tests/unit/test_event_store_LIBRARIES := mkfs fs/probe fs/format base
 tests/unit/test_event_store_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_event_text
-tests/unit/test_event_text_SOURCES   := tests/unit/fs/events/test_event_text.c fs/tool/events/event_time.c
+tests/unit/test_event_text_SOURCES   := tests/unit/fs/events/test_event_text.c
 tests/unit/test_event_text_LIBRARIES := fs/protocol base
 tests/unit/test_event_text_LDLIBS    := -lcmocka -ljson-c
 
@@ -746,9 +751,14 @@ tests/unit/test_machine_slots_SOURCES   := tests/unit/hypervisor/test_machine_sl
 tests/unit/test_machine_slots_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_slots_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_keeper_core
+tests/unit/test_keeper_core_SOURCES   := tests/unit/hypervisor/test_keeper_core.c
+tests/unit/test_keeper_core_LIBRARIES := hypervisor/keeper/core base
+tests/unit/test_keeper_core_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_keeper_devices
 tests/unit/test_keeper_devices_SOURCES   := tests/unit/hypervisor/test_keeper_devices.c
-tests/unit/test_keeper_devices_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_keeper_devices_LIBRARIES := hypervisor fs/protocol vhd base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_ahci

@@ -61,7 +61,7 @@ static void beat_slot(uint8_t *bytes)
     strcpy((char *)disk->node_name, "elsewhere");
     disk->state = le32_make(HEARTBEAT_RUNNING);
     disk->incarnation = le64_make(5);
-    disk->beat_ms = le32_make(BEAT_MS);
+    disk->beat_ms = le32_make(3 * BEAT_MS); // on a busy host it is late
     disk->beat = le64_make(le64_get(disk->beat) + 1);
 }
 

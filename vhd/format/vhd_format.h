@@ -45,24 +45,24 @@ enum {
 enum vhd_disk_type { VHD_TYPE_FIXED = 2, VHD_TYPE_DYNAMIC = 3, VHD_TYPE_DIFFERENCING = 4 };
 
 struct vhd_footer_disk {
-    char cookie[8];          //   0  "conectix"
-    be32_t features;         //   8
-    be32_t version;          //  12  VHD_VERSION
-    be64_t data_offset;      //  16  the dynamic header's, VHD_NO_HEADER
-    be32_t time_s;           //  24  when it was made, since VHD_EPOCH_S
-    char creator[4];         //  28  the program that made it
-    be32_t creator_version;  //  32
-    char creator_system[4];  //  36  "Wi2k", "Mac "
-    be64_t original_size;    //  40  bytes
-    be64_t current_size;     //  48  bytes
-    be16_t cylinders;        //  56
-    uint8_t heads;           //  58
-    uint8_t sectors;         //  59  a track
-    be32_t disk_type;        //  60  enum vhd_disk_type
-    be32_t checksum;         //  64  see vhd_checksum
-    uint8_t uuid[16];        //  68
-    uint8_t has_saved_state; //  84
-    uint8_t reserved[427];   //  85  zero
+    [[gnu::nonstring]] char cookie[8];         //   0  "conectix"
+    be32_t features;                           //   8
+    be32_t version;                            //  12  VHD_VERSION
+    be64_t data_offset;                        //  16  the dynamic header's, VHD_NO_HEADER
+    be32_t time_s;                             //  24  when it was made, since VHD_EPOCH_S
+    [[gnu::nonstring]] char creator[4];        //  28  the program that made it
+    be32_t creator_version;                    //  32
+    [[gnu::nonstring]] char creator_system[4]; //  36  "Wi2k", "Mac "
+    be64_t original_size;                      //  40  bytes
+    be64_t current_size;                       //  48  bytes
+    be16_t cylinders;                          //  56
+    uint8_t heads;                             //  58
+    uint8_t sectors;                           //  59  a track
+    be32_t disk_type;                          //  60  enum vhd_disk_type
+    be32_t checksum;                           //  64  see vhd_checksum
+    uint8_t uuid[16];                          //  68
+    uint8_t has_saved_state;                   //  84
+    uint8_t reserved[427];                     //  85  zero
 };
 static_assert(sizeof(struct vhd_footer_disk) == 512, "a sector");
 static_assert(offsetof(struct vhd_footer_disk, disk_type) == 60, "the specification's offset");
@@ -79,7 +79,7 @@ struct vhd_locator_disk {
 static_assert(sizeof(struct vhd_locator_disk) == 24, "the specification's size");
 
 struct vhd_header_disk {
-    char cookie[8];                                      //    0  "cxsparse"
+    [[gnu::nonstring]] char cookie[8];                   //    0  "cxsparse"
     be64_t data_offset;                                  //    8  all ones
     be64_t table_offset;                                 //   16  of the block table
     be32_t version;                                      //   24  VHD_VERSION

@@ -44,26 +44,26 @@ struct vhdx_guid {
 };
 
 struct vhdx_header_disk {
-    char signature[4];           //  0  "head"
-    le32_t checksum;             //  4  CRC-32C of the 4096 bytes, this field being zero
-    le64_t sequence;             //  8
-    struct vhdx_guid file_write; // 16  new when somebody begins to change the file
-    struct vhdx_guid data_write; // 32  new when the disk's content begins to change
-    struct vhdx_guid log;        // 48  of the log's valid entries; zero: there are none
-    le16_t log_version;          // 64  0
-    le16_t version;              // 66  1
-    le32_t log_length;           // 68
-    le64_t log_offset;           // 72
-    uint8_t reserved[4016];      // 80
+    [[gnu::nonstring]] char signature[4]; //  0  "head"
+    le32_t checksum;                      //  4  CRC-32C of the 4096 bytes, this field being zero
+    le64_t sequence;                      //  8
+    struct vhdx_guid file_write;          // 16  new when somebody begins to change the file
+    struct vhdx_guid data_write;          // 32  new when the disk's content begins to change
+    struct vhdx_guid log;                 // 48  of the log's valid entries; zero: there are none
+    le16_t log_version;                   // 64  0
+    le16_t version;                       // 66  1
+    le32_t log_length;                    // 68
+    le64_t log_offset;                    // 72
+    uint8_t reserved[4016];               // 80
 };
 static_assert(sizeof(struct vhdx_header_disk) == 4096, "the specification's size");
 static_assert(offsetof(struct vhdx_header_disk, log_offset) == 72, "the specification's offset");
 
 struct vhdx_region_table_disk {
-    char signature[4]; //  0  "regi"
-    le32_t checksum;   //  4  CRC-32C of 64 KiB
-    le32_t count;      //  8  at most VHDX_TABLE_ENTRIES_MAX
-    le32_t reserved;   // 12
+    [[gnu::nonstring]] char signature[4]; //  0  "regi"
+    le32_t checksum;                      //  4  CRC-32C of 64 KiB
+    le32_t count;                         //  8  at most VHDX_TABLE_ENTRIES_MAX
+    le32_t reserved;                      // 12
     struct vhdx_region_disk {
         struct vhdx_guid type;         //  0
         le64_t offset;                 // 16  in the file
@@ -77,10 +77,10 @@ static_assert(sizeof(struct vhdx_region_table_disk) <= VHDX_TABLE_BYTES, "fits")
 enum { VHDX_ITEM_IS_USER = 1, VHDX_ITEM_IS_DISK = 2, VHDX_ITEM_IS_REQUIRED = 4 };
 
 struct vhdx_metadata_table_disk {
-    char signature[8];     //  0  "metadata"
-    le16_t reserved;       //  8
-    le16_t count;          // 10
-    uint8_t reserved2[20]; // 12
+    [[gnu::nonstring]] char signature[8]; //  0  "metadata"
+    le16_t reserved;                      //  8
+    le16_t count;                         // 10
+    uint8_t reserved2[20];                // 12
     struct vhdx_item_disk {
         struct vhdx_guid type;         //  0
         le32_t offset;                 // 16  in the metadata region, behind the table's 64 KiB

@@ -13,9 +13,9 @@
 #include "vhd/format/vhdx_format.h"
 
 struct vhdx_log_entry_disk {
-    char signature[4];       //  0  "loge"
-    le32_t checksum;         //  4  CRC-32C of the whole entry
-    le32_t length;           //  8  of the entry, a multiple of 4096
+    [[gnu::nonstring]] char signature[4]; //  0  "loge"
+    le32_t checksum;                      //  4  CRC-32C of the whole entry
+    le32_t length;                        //  8  of the entry, a multiple of 4096
     le32_t tail;             // 12  offset in the log of the oldest entry that is still needed
     le64_t sequence;         // 16  one more than that of the entry before
     le32_t descriptor_count; // 24
@@ -27,19 +27,20 @@ struct vhdx_log_entry_disk {
 static_assert(sizeof(struct vhdx_log_entry_disk) == 64, "the specification's size");
 
 struct vhdx_log_descriptor_disk {
-    char signature[4]; //  0  "desc", or "zero": a range of zeroes, without a data sector
-    le32_t trailing;   //  4  desc: the sector's last 4 bytes
-    le64_t leading;    //  8  desc: its first 8 bytes; zero: the length of the range
-    le64_t offset;     // 16  in the file, a multiple of 4096
-    le64_t sequence;   // 24  the entry's
+    [[gnu::nonstring]] char
+        signature[4]; //  0  "desc", or "zero": a range of zeroes, without a data sector
+    le32_t trailing;  //  4  desc: the sector's last 4 bytes
+    le64_t leading;   //  8  desc: its first 8 bytes; zero: the length of the range
+    le64_t offset;    // 16  in the file, a multiple of 4096
+    le64_t sequence;  // 24  the entry's
 };
 static_assert(sizeof(struct vhdx_log_descriptor_disk) == 32, "the specification's size");
 
 struct vhdx_log_data_disk {
-    char signature[4];    //    0  "data"
-    le32_t sequence_high; //    4
-    uint8_t data[4084];   //    8  bytes 8 to 4091 of the sector
-    le32_t sequence_low;  // 4092
+    [[gnu::nonstring]] char signature[4]; //    0  "data"
+    le32_t sequence_high;                 //    4
+    uint8_t data[4084];                   //    8  bytes 8 to 4091 of the sector
+    le32_t sequence_low;                  // 4092
 };
 static_assert(sizeof(struct vhdx_log_data_disk) == 4096, "the specification's size");
 

@@ -260,6 +260,7 @@ struct membership_config {
     uint64_t two_node_grace_ns;        // replaces it if is_two_node; 0: it does not
     bool is_two_node;                  // corosync's two_node (rule 26)
     uint16_t version_min, version_max; // of the protocol that this program speaks
+    uint16_t version_ceiling;          // above which it raises no view; 0: there is none
     uint64_t features;                 // that this program knows
 };
 

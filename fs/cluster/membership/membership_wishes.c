@@ -193,8 +193,9 @@ static void drive_features(struct membership *self)
     const struct membership_member *leader = membership_state_leader(self->state);
     if (leader == NULL || !membership_member_is(leader, self->config.self) || self->features_sent)
         return;
-    struct membership_message message = {.type = MEMBERSHIP_MESSAGE_FEATURES,
-                                         .features = {UINT16_MAX, UINT64_MAX}};
+    struct membership_message message = {
+        .type = MEMBERSHIP_MESSAGE_FEATURES,
+        .features = {self->config.version_ceiling ?: UINT16_MAX, UINT64_MAX}};
     for (uint32_t i = 0; i < view->member_count; i++) {
         message.features.features &= view->members[i].features;
         if (view->members[i].version_max < message.features.version)

@@ -2,6 +2,7 @@
 #include "fs/protocol/annex/annex_holders.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,11 +22,14 @@
 // path.
 enum { PARENT_KEY_BYTES = PERSISTENT_ID_BYTES, ANNEX_KEY_BYTES = 2 * PERSISTENT_ID_BYTES };
 
-// Adds paths, without the folders of snapshots. `type` is a DT_* value.
-static void list(const char *folder, unsigned char type, struct paths *found)
+// Adds paths, without the folders of snapshots. `type` is a DT_* value. A folder that is
+// missing is empty. 0 or -errno.
+static int list(const char *folder, unsigned char type, struct paths *found)
 {
     struct dirent **entries = NULL;
     int count = scandir(folder, &entries, NULL, alphasort);
+    if (count < 0)
+        return errno == ENOENT ? 0 : -errno;
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
         TEXT(path, PATH_MAX);
@@ -36,23 +40,25 @@ static void list(const char *folder, unsigned char type, struct paths *found)
         free(entries[i]);
     }
     free((void *)entries);
+    return 0;
 }
 
 // The entries of the subfolders of `top`/`name`.
-static void list_second_level(const char *top, const char *name, unsigned char type,
-                              struct paths *found)
+static int list_second_level(const char *top, const char *name, unsigned char type,
+                             struct paths *found)
 {
     CLEANUP_PATHS struct paths subfolders = {.count = 0};
     TEXT(folder, PATH_MAX);
     text_add(&folder, "%s/%s", top, name);
-    list(folder.bytes, DT_DIR, &subfolders);
+    int result = list(folder.bytes, DT_DIR, &subfolders);
     for (size_t i = 0; i < subfolders.count; i++)
-        list(subfolders.each[i], type, found);
+        result = list(subfolders.each[i], type, found) ?: result;
+    return result;
 }
 
-void annex_list_on(const char *mount, struct paths *annexes)
+int annex_list_on(const char *mount, struct paths *annexes)
 {
-    list_second_level(mount, ANNEX_FOLDER, DT_DIR, annexes);
+    return list_second_level(mount, ANNEX_FOLDER, DT_DIR, annexes);
 }
 
 // `path` is that of an annex, or of a file in it.

@@ -9,8 +9,8 @@ struct json_object;
 struct paths;
 
 // Adds the paths of the annexes on that volume. List them before the holders are noted: then a
-// snapshot that is being made has its record.
-void annex_list_on(const char *mount, struct paths *annexes);
+// snapshot that is being made has its record. 0, or -errno if some may be missing.
+int annex_list_on(const char *mount, struct paths *annexes);
 
 // `holders` is a JSON object, empty at first.
 void annex_holders_note(struct json_object *holders, const char *directory);

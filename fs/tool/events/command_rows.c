@@ -17,6 +17,8 @@ const struct command_event_row lunfs_command_rows[] = {
     {"snapshot revert", "snapshot.revert", "revert", "reverted", "%1 to snapshot %2", 0, NULL},
     {"snapshot delete", "snapshot.delete", "delete", "deleted", "snapshot %2 of %1", 0, NULL},
     {"replicate add", "replicate.add", "set up", "set up", "replication of %1 to %2", 0, NULL},
+    {"replicate protect", "replicate.protect", "set", "set", "the least age of the states of %1", 0,
+     NULL},
     {"replicate remove", "replicate.remove", "end", "ended", "replication of %1", 0, NULL},
     {"replicate move", "replicate.move", "move", "moved", "replication of %1 to %2", 0, "!dry-run"},
     {"replicate relocate", "replicate.move", "move", "moved", "%1 to %2", 0, NULL},
@@ -93,6 +95,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {.name = "replicate list"},
     {.name = "replicate follow"},
     {.name = "replicate status"},
+    {.name = "replicate check"},
     {.name = "replicate run-due"}, // posts its own events
     {.name = "replicate receive"}, // posts its own events
     {.name = "stat"},

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cli/event_time.h"
 #include "base/cli/json.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
@@ -15,7 +16,6 @@
 #include "fs/client/tool.h"
 #include "fs/protocol/persistent_id.h"
 #include "fs/tool/events/event_feed.h"
-#include "fs/tool/events/event_time.h"
 
 enum {
     FOLLOW_POLL_MS = 500,

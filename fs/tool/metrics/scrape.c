@@ -90,7 +90,8 @@ static struct json_object *measure_provisioned(const void *directory)
 }
 
 // The figure is stored beside the control socket. Only root can write there, or see every file.
-static bool add_provisioned(struct volume_facts *volume, bool refreshes, struct text *why)
+static bool add_provisioned(struct volume_facts *volume, const struct scrape_request *request,
+                            struct text *why)
 {
     const char *socket = json_text(volume->answers, "socket");
     uint64_t age_s;
@@ -101,12 +102,12 @@ static bool add_provisioned(struct volume_facts *volume, bool refreshes, struct 
              socket);
     const struct cached_result cache = {path.bytes, 0644, PROVISIONED_INTERVAL_S,
                                         measure_provisioned, volume->directory};
-    if (refreshes && is_running(volume) && !cached_result_renew(&cache)) {
+    if (request->refreshes && is_running(volume) && !cached_result_renew(&cache)) {
         text_add(why, "%s: cannot measure the provisioned space; see 'lunfs df --all'",
                  volume->directory);
         return false;
     }
-    if (volume_facts_answer(volume, "df") != NULL)
+    if (!request->is_light && volume_facts_answer(volume, "df") != NULL)
         cached_result_renew_if_due(&cache, PROVISIONED_WAIT_MS);
     struct json_object *provisioned = cached_result_read(&cache, &age_s);
     if (provisioned != NULL) {
@@ -154,14 +155,14 @@ static bool list_volumes(struct host_facts *host, const char *mount, struct text
     return true;
 }
 
-static bool add_volume(struct metrics *metrics, struct volume_facts *volume, bool refreshes,
-                       struct text *why)
+static bool add_volume(struct metrics *metrics, struct volume_facts *volume,
+                       const struct scrape_request *request, struct text *why)
 {
     if (volume_facts_is_denied(volume)) {
         text_add(why, "%s: " CONTROL_NOT_A_MEMBER, volume->directory);
         return false;
     }
-    if (!add_provisioned(volume, refreshes, why))
+    if (!add_provisioned(volume, request, why))
         return false;
     volume_metrics_add(metrics, volume);
     path_metrics_add(metrics, volume);
@@ -178,7 +179,7 @@ bool scrape_print(const struct scrape_request *request, FILE *out, struct text *
     if (is_good)
         ask_daemons(&host);
     for (size_t i = 0; i < host.volume_count && is_good; i++)
-        is_good = add_volume(metrics, &host.volumes[i], request->refreshes, why);
+        is_good = add_volume(metrics, &host.volumes[i], request, why);
     metrics_finish(metrics, is_good ? out : NULL);
     host_facts_deinit(&host);
     return is_good;

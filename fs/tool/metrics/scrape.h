@@ -12,6 +12,7 @@ struct scrape_request {
     const char *mount; // NULL: all volumes that are mounted, or configured to be
     bool is_json;
     bool refreshes; // measures the provisioned space now, and waits for that
+    bool is_light;  // does not renew that figure in the background
 };
 
 // False with a sentence in `why`, and nothing printed. A volume without a daemon is no failure:

@@ -28,6 +28,7 @@ static int run_metrics(const struct cli_call *call)
         .mount = call->operands[0],
         .is_json = cli_has(call, "json"),
         .refreshes = cli_has(call, "refresh"),
+        .is_light = cli_has(call, "no-renewal"),
     };
     TEXT(why, PATH_MAX + 512);
     if (cli_has(call, "listen"))
@@ -52,6 +53,7 @@ static const struct cli_option metrics_options[] = {
      .help = "Measure the provisioned space now",
      .details = "This examines every file, and needs root. Otherwise the last figure is shown, and "
                 "a call by root renews it in the background once an hour."},
+    {.name = "no-renewal", .help = "Do not renew that figure in the background"},
     {.name = "describe", .help = "List the metrics with their types and meanings"},
     {0},
 };

@@ -27,20 +27,3 @@ bool message_receive_files(int channel, struct message *message, int files[MESSA
     return socket_files_receive(channel, message, sizeof(*message), files, MESSAGE_FILES_MAX,
                                 MSG_DONTWAIT);
 }
-
-// With SO_PEEK_OFF each look continues behind the last one. A sender may never stop.
-uint8_t message_peek_state(int channel)
-{
-    enum { LOOKS_MAX = 4096 };
-    struct message message;
-    uint8_t state = 0;
-    if (setsockopt(channel, SOL_SOCKET, SO_PEEK_OFF, &(int){0}, sizeof(int)) != 0)
-        return 0;
-    for (int i = 0;
-         i < LOOKS_MAX && recv(channel, &message, sizeof(message), MSG_PEEK | MSG_DONTWAIT) > 0;
-         i++) {
-        if (message.what == REPORT_RUNS || message.what == REPORT_PAUSED)
-            state = message.what;
-    }
-    return state;
-}

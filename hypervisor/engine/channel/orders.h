@@ -27,6 +27,3 @@ bool message_send_files(int channel, const struct message *message, const int *f
 bool message_receive(int channel, struct message *message);
 // The same with what comes along, the caller's; -1: nothing does.
 bool message_receive_files(int channel, struct message *message, int files[MESSAGE_FILES_MAX]);
-// The latest REPORT_RUNS or REPORT_PAUSED that waits to be received, or 0. It takes none away. For
-// one thread at a time, which need not be the one that receives.
-uint8_t message_peek_state(int channel);

@@ -93,11 +93,6 @@ static bool hear(const struct life *life, struct message *report)
     return message_receive(life->channel, report);
 }
 
-static uint8_t peek_state(const struct life *life)
-{
-    return message_peek_state(life->channel);
-}
-
 static int status(const struct life *life, int waited)
 {
     (void)life;
@@ -189,7 +184,6 @@ const struct engine native_engine = {
     .end = end,
     .plug_card = plug_card,
     .hear = hear,
-    .peek_state = peek_state,
     .status = status,
     .depart = depart,
     .can_receive = can_receive,

@@ -32,7 +32,9 @@ static bool meet(struct mover *mover)
         return false;
     manifest->facts = json_tokener_parse((const char *)mover->machine.bytes);
     manifest->resident_bytes = mover->exports->vm->machine.memory_bytes + manifest->plugged_bytes;
-    return true;
+    return manifest->facts != NULL ||
+           section_stream_refuse(&mover->machine, CODE_STREAM,
+                                 "the VM process has sent an invalid description of its guest");
 }
 
 static bool put_model(struct mover *mover)

@@ -41,10 +41,11 @@ struct process {
     int output; // what QEMU prints
     pthread_t mover;
     bool has_mover;
-    int review_ms;         // until the disks are reviewed again; 0: they are not
-    uint32_t unwanted;     // slots whose device the supervisor waits to see go
-    atomic_bool is_paused; // as the supervisor wants it
-    atomic_bool is_moving; // until ORDER_STAY; the guest's state is not reported meanwhile
+    int review_ms;                 // until the disks are reviewed again; 0: they are not
+    uint32_t unwanted;             // slots whose device the supervisor waits to see go
+    atomic_bool is_paused;         // as the supervisor wants it
+    _Atomic uint64_t order_number; // of the order that has said so
+    atomic_bool is_moving;         // until ORDER_STAY; the guest's state is not reported meanwhile
     atomic_bool has_shut_down;
 };
 
@@ -79,7 +80,7 @@ static void hear_stop(struct process *process)
     if (process->is_moving || process->has_shut_down)
         return;
     if (process->is_paused) {
-        driver_report(&process->driver, REPORT_PAUSED, 0, 0);
+        driver_report(&process->driver, REPORT_PAUSED, 0, process->order_number);
         return;
     }
     vm_log("QEMU has stopped the guest after an internal error");
@@ -141,7 +142,8 @@ static void apply_state(struct process *process)
 {
     bool is_paused = process->is_paused;
     if (driver_command(&process->driver, is_paused ? "stop" : "cont", NULL))
-        driver_report(&process->driver, is_paused ? REPORT_PAUSED : REPORT_RUNS, 0, 0);
+        driver_report(&process->driver, is_paused ? REPORT_PAUSED : REPORT_RUNS, 0,
+                      process->order_number);
     else if (!process->has_shut_down)
         kill_qemu(process);
     review_disks(process, REVIEW_MS_MIN);
@@ -201,6 +203,7 @@ static void stay(struct process *process)
 static void obey(struct process *process, const struct message *order, int files[MESSAGE_FILES_MAX])
 {
     if (order->what == ORDER_PAUSE || order->what == ORDER_RESUME) {
+        process->order_number = order->number;
         process->is_paused = order->what == ORDER_PAUSE;
         if (!process->is_moving)
             apply_state(process);

@@ -127,11 +127,6 @@ static bool hear(const struct life *life, struct message *report)
     return false;
 }
 
-static uint8_t peek_state(const struct life *life)
-{
-    return message_peek_state(life->channel);
-}
-
 static int status(const struct life *life, int waited)
 {
     const struct qemu_life *own = life->own;
@@ -232,7 +227,6 @@ const struct engine qemu_engine = {
     .end = end,
     .plug_card = plug_card,
     .hear = hear,
-    .peek_state = peek_state,
     .status = status,
     .is_emulated = is_emulated,
     .is_direct = is_direct,

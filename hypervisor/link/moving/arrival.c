@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/link/moving/arrival.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -127,8 +128,11 @@ bool arrival_has_memory(struct arrival *arrival, const struct vm *vm)
     char line[128];
     uint64_t kib, bytes = 0;
     FILE *file = fopen("/proc/meminfo", "re");
-    if (file == NULL)
-        return true;
+    if (file == NULL) {
+        text_fail(&arrival->why, CODE_HOST_RESOURCES, "cannot read /proc/meminfo: %s",
+                  strerror(errno));
+        return false;
+    }
     while (fgets(line, sizeof(line), file) != NULL) {
         if (sscanf(line, "MemAvailable: %" SCNu64, &kib) == 1 ||
             sscanf(line, "SwapFree: %" SCNu64, &kib) == 1)

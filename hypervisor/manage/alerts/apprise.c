@@ -14,11 +14,9 @@
 #include "hypervisor/manage/alerts/transfer.h"
 
 // Within the program, so that an upgrade cannot give a running monitor another version of it.
-__asm__(".pushsection .rodata\n"
-        "apprise_bridge: .incbin \"hypervisor/manage/alerts/apprise_bridge.py\"\n"
-        ".byte 0\n"
-        ".popsection");
-extern const char apprise_bridge[];
+static const char apprise_bridge[] = {
+#embed "apprise_bridge.py" suffix(, 0)
+};
 
 static enum delivery judge(struct json_object *answer, struct text *why)
 {

@@ -458,11 +458,6 @@ bool destination_wants(struct json_object *destination, const char *level)
     return level_rank(level) >= level_rank(json_text(destination, "level"));
 }
 
-void destination_add_id(struct text *id, struct json_object *destination)
-{
-    text_add(id, "%s %llu", json_text(destination, "name"), json_number(destination, "added_ms"));
-}
-
 struct json_object *destination_describe(struct json_object *destination)
 {
     static const char *const members[] = {"name",   "type",     "level", "verify", "to",   "from",

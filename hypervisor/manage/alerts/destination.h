@@ -65,8 +65,6 @@ struct json_object *destination_change(struct json_object *stored,
 bool destination_is(const struct destination *destination, const char *type);
 // Whether it gets notices of this level.
 bool destination_wants(struct json_object *destination, const char *level);
-// Appends what tells it from an earlier one of the same name.
-void destination_add_id(struct text *id, struct json_object *destination);
 // A copy without the secrets, which is the caller's.
 struct json_object *destination_describe(struct json_object *destination);
 

@@ -10,7 +10,6 @@
 #include "hypervisor/manage/alerts/destination.h"
 
 enum {
-    ID_BYTES = 100,
     RESOLVE_S = 60,           // so that a condition that comes and goes is one alert
     FORGET_S = 24 * 3600,     // a source that stays silent, such as a host that was removed
     LATE_EVENT_S = 24 * 3600, // a host stores its events late after it has lost the LUN
@@ -41,32 +40,6 @@ static struct json_object *part_of(struct json_object *object, const char *name)
 }
 
 // --- outboxes ------------------------------------------------------------------------------------
-
-struct json_object *ledger_outbox(struct json_object *state, struct json_object *destination)
-{
-    TEXT(id, ID_BYTES);
-    destination_add_id(&id, destination);
-    return json_object_object_get(json_object_object_get(state, "outboxes"), id.bytes);
-}
-
-void ledger_prepare(const struct ledger *ledger)
-{
-    struct json_object *outboxes = json_object_new_object();
-    for (size_t i = 0; i < json_length(ledger->destinations); i++) {
-        struct json_object *destination = json_at(ledger->destinations, i);
-        struct json_object *outbox = json_object_get(ledger_outbox(ledger->state, destination));
-        TEXT(id, ID_BYTES);
-        destination_add_id(&id, destination);
-        outbox = outbox != NULL ? outbox : json_object_new_object();
-        if (json_count(outbox, "notices") == 0)
-            json_add_array(outbox, "notices");
-        json_object_object_add(outboxes, id.bytes, outbox);
-    }
-    json_object_object_add(ledger->state, "outboxes", outboxes);
-    if (!json_object_object_get_ex(ledger->state, "seen_errors_since_ms", NULL))
-        json_add_number(ledger->state, "seen_errors_since_ms",
-                        json_number(ledger->state, "seen_since_ms"));
-}
 
 static bool is_event(struct json_object *notice)
 {
@@ -133,10 +106,20 @@ static void drop_one(struct json_object *outbox)
     json_object_array_del_idx(notices, victim, 1);
 }
 
+// The notices of a batch must keep their places and their counts while it is on its way.
+static bool is_held(struct json_object *outbox)
+{
+    return json_object_is_type(json_object_object_get(outbox, "held"), json_type_array);
+}
+
 // Takes `notice` over.
 static void post(struct json_object *outbox, struct json_object *notice)
 {
     struct json_object *notices = json_object_object_get(outbox, "notices");
+    if (is_held(outbox)) {
+        json_object_array_add(json_object_object_get(outbox, "held"), notice);
+        return;
+    }
     for (size_t i = 0; i < json_length(notices); i++) {
         struct json_object *earlier = json_at(notices, i);
         if (repeats(notice, earlier)) {
@@ -154,6 +137,34 @@ static void post(struct json_object *outbox, struct json_object *notice)
     json_object_array_add(notices, notice);
     if (json_length(notices) > LEDGER_OUTBOX_MAX)
         drop_one(outbox);
+}
+
+static void post_held(struct json_object *outbox)
+{
+    CLEANUP_JSON struct json_object *held = json_object_get(json_object_object_get(outbox, "held"));
+    json_object_object_del(outbox, "held");
+    for (size_t i = 0; i < json_length(held); i++)
+        post(outbox, json_object_get(json_at(held, i)));
+}
+
+void ledger_prepare(const struct ledger *ledger)
+{
+    struct json_object *outboxes = json_object_new_object();
+    for (size_t i = 0; i < json_length(ledger->destinations); i++) {
+        struct json_object *destination = json_at(ledger->destinations, i);
+        struct json_object *outbox = json_object_get(ledger_outbox(ledger->state, destination));
+        TEXT(id, DESTINATION_ID_BYTES);
+        destination_add_id(&id, destination);
+        outbox = outbox != NULL ? outbox : json_object_new_object();
+        if (json_count(outbox, "notices") == 0)
+            json_add_array(outbox, "notices");
+        post_held(outbox); // of a sender that has died
+        json_object_object_add(outboxes, id.bytes, outbox);
+    }
+    json_object_object_add(ledger->state, "outboxes", outboxes);
+    if (!json_object_object_get_ex(ledger->state, "seen_errors_since_ms", NULL))
+        json_add_number(ledger->state, "seen_errors_since_ms",
+                        json_number(ledger->state, "seen_since_ms"));
 }
 
 // `cause` is an event or a condition.
@@ -250,12 +261,12 @@ static void announce(const struct ledger *ledger, struct json_object *condition,
 {
     struct json_object *told = part_of(condition, "told");
     const char *message = json_text(condition, "message");
-    TEXT(id, ID_BYTES);
+    TEXT(id, DESTINATION_ID_BYTES);
     text_add(&id, "%llx%08x", json_number(condition, "since_ms"),
              crc32c(0, message, strlen(message)));
     for (size_t i = 0; i < json_length(ledger->destinations); i++) {
         struct json_object *destination = json_at(ledger->destinations, i);
-        TEXT(whom, ID_BYTES);
+        TEXT(whom, DESTINATION_ID_BYTES);
         destination_add_id(&whom, destination);
         bool knows = json_flag(told, whom.bytes);
         if (has_ended ? !knows
@@ -359,7 +370,8 @@ static size_t count_due(const struct ledger *ledger, struct json_object *outbox)
 
 bool ledger_is_due(const struct ledger *ledger, struct json_object *destination)
 {
-    return count_due(ledger, ledger_outbox(ledger->state, destination)) > 0;
+    struct json_object *outbox = ledger_outbox(ledger->state, destination);
+    return !is_held(outbox) && count_due(ledger, outbox) > 0;
 }
 
 void ledger_fill_batch(const struct ledger *ledger, struct json_object *destination,
@@ -371,6 +383,7 @@ void ledger_fill_batch(const struct ledger *ledger, struct json_object *destinat
     for (size_t i = 0; i < MIN(due, LEDGER_BATCH_MAX); i++)
         json_object_array_add(notices, json_object_get(json_element(outbox, "notices", i)));
     json_add_number(batch, "dropped", json_number(outbox, "dropped"));
+    json_add_array(outbox, "held");
 }
 
 static void remove_sent(const struct ledger *ledger, struct json_object *outbox, size_t count)
@@ -394,13 +407,16 @@ bool ledger_settle(const struct ledger *ledger, struct json_object *destination,
     const uint64_t retry_s = error != NULL ? MIN(MAX(2 * last_s, RETRY_S), RETRY_S_MAX) : 0;
     json_add_text(outbox, "error", error);
     json_object_object_del(outbox, "has_untried_error");
-    if (error != NULL && is_backing_off(ledger, outbox))
-        return false; // an extra attempt must not put off the regular one
-    json_add_number(outbox, "retry_s", retry_s);
-    json_add_number(outbox, "retry_ms", ledger->now_ms + ms_of(ledger, retry_s));
+    // An extra attempt must not put off the regular one.
+    bool was_extra = error != NULL && is_backing_off(ledger, outbox);
+    if (!was_extra) {
+        json_add_number(outbox, "retry_s", retry_s);
+        json_add_number(outbox, "retry_ms", ledger->now_ms + ms_of(ledger, retry_s));
+    }
     if (error == NULL)
         remove_sent(ledger, outbox, json_count(batch, "notices"));
-    return error != NULL && last_s == 0;
+    post_held(outbox);
+    return error != NULL && !was_extra && last_s == 0;
 }
 
 bool ledger_may_omit(const struct ledger *ledger, struct json_object *destination)

@@ -15,6 +15,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "hypervisor/manage/alerts/state/outbox.h"
+
 struct json_object;
 
 enum { LEDGER_OUTBOX_MAX = 1000, LEDGER_BATCH_MAX = 100 };
@@ -38,14 +40,12 @@ void ledger_take_event(const struct ledger *ledger, struct json_object *event);
 // After those of a round: forgets old events. Ones that are as old are ignored from then on.
 void ledger_forget_events(const struct ledger *ledger);
 
-// {"notices", "dropped", "sent_ms", "error", "omission"}, and the members that backlog.h and
-// courier.h name; NULL if `state` has none.
-struct json_object *ledger_outbox(struct json_object *state, struct json_object *destination);
 // Puts its notices into the order of sending, and returns the number of errors.
 size_t ledger_sort_outbox(struct json_object *outbox);
-// Whether it has notices, and neither a failure nor too many messages make it wait.
+// Whether it has notices, and no unsettled batch, failure or excess of messages makes it wait.
 bool ledger_is_due(const struct ledger *ledger, struct json_object *destination);
-// Puts its first notices into `batch` (message.h). They stay in the outbox.
+// Puts its first notices into `batch` (message.h). They stay in the outbox, and new ones wait
+// beside it until the batch is settled.
 void ledger_fill_batch(const struct ledger *ledger, struct json_object *destination,
                        struct json_object *batch);
 // `error` is NULL if the batch was sent, which may have been cut to its first notices. True for the

@@ -20,23 +20,27 @@
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/alerts/ledger.h"
 #include "hypervisor/manage/alerts/message.h"
-#include "hypervisor/manage/alerts/settings.h"
-#include "hypervisor/manage/alerts/survey.h"
+#include "hypervisor/manage/alerts/state/outbox.h"
+#include "hypervisor/manage/alerts/state/settings.h"
+#include "hypervisor/manage/alerts/state/survey.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/manage/health/health.h"
+#include "hypervisor/manage/records/record_answer.h"
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-#define STORED_LEDGER "ledger.json"
-#define LOCAL_LEDGER  "local-ledger.json"
+#define LOCAL_LEDGER "local-ledger.json"
 
-enum { ROUND_MS = 20000, CHECK_MS = 50000, CHECK_WAIT_MS = 2000, SPEED_MAX = 100, PAGES_MAX = 400 };
-enum { FIRST_REPORT_MS = 6 * ROUND_MS };
+enum { CHECK_MS = 50000, CHECK_WAIT_MS = 2000, SPEED_MAX = 100, PAGES_MAX = 400, GLANCE_MS = 50 };
 
 struct round {
     struct ledger ledger;
-    const char *name;          // of the ledger's file
-    int folder;                // on the volume, or -1
+    const char *name; // of the ledger's file
+    int folder;       // on the volume, or -1
+    struct json_object *settings;
+    // Gives the ledger what is new. False if the round must end without that.
+    bool (*gather)(struct round *round);
     struct json_object *saved; // a copy of the state as it was last read or written
 };
 
@@ -50,20 +54,43 @@ static unsigned read_speed(void)
 
 uint64_t sender_interval_ms(void)
 {
-    return ROUND_MS / read_speed();
+    return SURVEY_ROUND_MS / read_speed();
+}
+
+// --- the hosts' reports --------------------------------------------------------------------------
+
+static bool is_of_mount(struct json_object *condition)
+{
+    return condition_is(condition, KIND_VOLUME_UNAVAILABLE);
+}
+
+static void renew_report(const char *volume, const struct health_wish *wish)
+{
+    static struct nodes nodes;
+    CLEANUP_PATHS struct paths usable = {.count = 0};
+    CLEANUP_JSON struct json_object *report = report_new();
+    host_records_nodes(&nodes);
+    CLEANUP_JSON struct json_object *checked =
+        parts_collect(nodes.each[nodes.own].name, false, wish);
+    report_merge(report, checked);
+    report_filter(report, is_of_mount);
+    record_volumes(&usable);
+    json_add_number(report, "volumes", paths_have(&usable, volume) ? usable.count : 0);
+    record_write_own(RECORD_REPORT, report);
+}
+
+// The conditions KIND_VOLUME_UNAVAILABLE of all hosts as one report, which is the caller's.
+static struct json_object *merge_mounts(struct survey *survey)
+{
+    struct json_object *report = report_new();
+    survey_ask_all(survey);
+    for (unsigned i = 0; i < survey->nodes.count; i++)
+        report_merge(report, survey->reports[i]);
+    report_filter(report, is_of_mount); // release 0.4.0 tells others too
+    return report;
 }
 
 // --- the ledger's files --------------------------------------------------------------------------
-
-// The ledger can outgrow its spare on a full volume, which is when alerts matter. So /run has it
-// too.
-static struct json_object *load(const char *name, struct json_object *stored)
-{
-    CLEANUP_JSON struct json_object *own = record_read_own(name, UINT64_MAX);
-    struct json_object *newer =
-        json_number(stored, "serial") > json_number(own, "serial") ? stored : own;
-    return newer != NULL ? json_object_get(newer) : json_object_new_object();
-}
 
 static void remember(struct round *round)
 {
@@ -87,10 +114,10 @@ static void save(struct round *round)
 static void round_init(struct round *round, struct json_object *settings, const char *name,
                        struct json_object *stored)
 {
-    *round = (struct round){.name = name, .folder = -1};
-    round->ledger =
-        (struct ledger){load(name, stored), json_object_object_get(settings, "destinations"),
-                        clock_now_ms(CLOCK_REALTIME), read_speed()};
+    *round = (struct round){.name = name, .folder = -1, .settings = settings};
+    round->ledger = (struct ledger){outbox_choose_ledger(name, stored),
+                                    json_object_object_get(settings, "destinations"),
+                                    clock_now_ms(CLOCK_REALTIME), read_speed()};
     remember(round);
     ledger_prepare(&round->ledger);
 }
@@ -105,7 +132,8 @@ static void round_deinit(struct round *round)
 
 struct parcel {
     struct json_object *destination, *batch, *outbox;
-    bool may_omit;
+    bool may_omit, has_failed;
+    uint64_t deadline_ms;
     char omission[EVENT_MESSAGE_BYTES]; // in the job
     struct background job;
 };
@@ -143,13 +171,14 @@ static struct json_object *deliver(const void *context)
     return result;
 }
 
-static void settle(struct round *round, struct parcel *parcel, uint64_t deadline_ms)
+static void settle(struct round *round, struct parcel *parcel)
 {
-    CLEANUP_JSON struct json_object *result = background_end(&parcel->job, deadline_ms);
+    CLEANUP_JSON struct json_object *result = background_end(&parcel->job, parcel->deadline_ms);
     const char *error = result != NULL ? json_string(result, "error") : "the delivery did not end";
     const char *name = json_text(parcel->destination, "name");
     const char *omission = json_string(result, "omission");
     TEXT(message, EVENT_MESSAGE_BYTES);
+    parcel->has_failed = error != NULL;
     size_t sent = json_number(result, "sent"), unsent = json_count(parcel->batch, "notices") - sent;
     if (unsent > 0)
         json_object_array_del_idx(json_object_object_get(parcel->batch, "notices"), sent, unsent);
@@ -169,30 +198,62 @@ static void settle(struct round *round, struct parcel *parcel, uint64_t deadline
                                           .level = EVENT_WARNING});
 }
 
-// Side by side, so that a receiver that is away delays no other.
-static void send_due(struct round *round)
+// A receiver that has failed gets no second parcel in a round, so that the round ends.
+static void begin_due(struct round *round, struct parcel *parcels, size_t count)
 {
-    struct parcel parcels[SETTINGS_DESTINATIONS_MAX];
-    size_t count = 0;
     save(round);
-    for (size_t i = 0; i < MIN(json_length(round->ledger.destinations), SETTINGS_DESTINATIONS_MAX);
-         i++) {
-        struct json_object *destination = json_at(round->ledger.destinations, i);
-        if (!ledger_is_due(&round->ledger, destination))
+    for (struct parcel *parcel = parcels; parcel < parcels + count; parcel++) {
+        struct json_object *destination = json_at(round->ledger.destinations, parcel - parcels);
+        if (parcel->has_failed || !ledger_is_due(&round->ledger, destination))
             continue;
-        struct parcel *parcel = &parcels[count++];
-        *parcel = (struct parcel){.destination = destination, .batch = message_new_batch()};
+        *parcel = (struct parcel){.destination = destination,
+                                  .batch = message_new_batch(),
+                                  .deadline_ms = clock_now_ms(CLOCK_MONOTONIC) +
+                                                 (uint64_t)4 * DELIVERY_S * 1000};
         ledger_fill_batch(&round->ledger, destination, parcel->batch);
         parcel->may_omit = ledger_may_omit(&round->ledger, destination);
         parcel->outbox = ledger_outbox(round->ledger.state, destination);
         background_begin(&parcel->job, deliver, parcel);
     }
-    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + (uint64_t)4 * DELIVERY_S * 1000;
-    for (size_t i = 0; i < count; i++) {
-        settle(round, &parcels[i], deadline_ms);
-        json_object_put(parcels[i].batch);
+}
+
+// Returns whether some are still on their way.
+static bool settle_ended(struct round *round, struct parcel *parcels, size_t count)
+{
+    bool is_waiting = false;
+    for (struct parcel *parcel = parcels; parcel < parcels + count; parcel++) {
+        uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
+        if (parcel->batch == NULL)
+            continue;
+        if (now_ms < parcel->deadline_ms && !background_wait(&parcel->job, now_ms + GLANCE_MS)) {
+            is_waiting = true;
+            continue;
+        }
+        settle(round, parcel);
+        json_object_put(parcel->batch);
+        parcel->batch = NULL;
     }
     save(round);
+    return is_waiting;
+}
+
+// No other round begins while a receiver hangs, so this one then does their work for the others.
+static void send_due(struct round *round)
+{
+    struct parcel parcels[SETTINGS_DESTINATIONS_MAX] = {{.batch = NULL}};
+    size_t count = MIN(json_length(round->ledger.destinations), SETTINGS_DESTINATIONS_MAX);
+    uint64_t next_ms = clock_now_ms(CLOCK_MONOTONIC) + sender_interval_ms();
+    begin_due(round, parcels, count);
+    while (settle_ended(round, parcels, count)) {
+        if (clock_now_ms(CLOCK_MONOTONIC) < next_ms)
+            continue;
+        next_ms = clock_now_ms(CLOCK_MONOTONIC) + sender_interval_ms();
+        round->ledger.now_ms = clock_now_ms(CLOCK_REALTIME);
+        if (round->gather(round))
+            begin_due(round, parcels, count);
+        else
+            next_ms = UINT64_MAX;
+    }
 }
 
 // --- events --------------------------------------------------------------------------------------
@@ -223,32 +284,29 @@ static int by_order(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
-static void take_events(const struct ledger *ledger)
+// Adds the new ones in their order, and returns the positions after them, which are the caller's.
+static struct json_object *read_events(const struct ledger *ledger, struct json_object *events)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
-    CLEANUP_JSON struct json_object *events = json_object_new_array();
     struct json_object *before = json_object_object_get(ledger->state, "positions");
     struct json_object *positions = json_object_new_object();
     mount_type_list_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
-        struct json_object *position =
-            json_object_get(json_object_object_get(before, volumes.each[i]));
+        struct json_object *position = NULL;
+        json_object_deep_copy(json_object_object_get(before, volumes.each[i]), &position, NULL);
         position = position != NULL ? position : json_object_new_object();
         json_object_object_add(positions, volumes.each[i], position);
         read_volume(volumes.each[i], position, events);
     }
-    json_object_object_add(ledger->state, "positions", positions);
     json_object_array_sort(events, by_order);
-    for (size_t i = 0; i < json_length(events); i++)
-        ledger_take_event(ledger, json_at(events, i));
-    ledger_forget_events(ledger);
+    return positions;
 }
 
 // --- the rounds ----------------------------------------------------------------------------------
 
 static struct health_wish make_wish(void)
 {
-    return (struct health_wish){CHECK_MS / read_speed(), CHECK_WAIT_MS};
+    return (struct health_wish){CHECK_MS / read_speed(), CHECK_WAIT_MS, .searches = true};
 }
 
 // The local round has those whose notices cannot wait for the volume.
@@ -265,6 +323,24 @@ static bool have_destinations_changed(struct json_object *settings)
         settings_renew_copy(&ignored) ? settings_read_copy() : NULL;
     return now != NULL && !json_object_equal(json_object_object_get(now, "destinations"),
                                              json_object_object_get(settings, "destinations"));
+}
+
+// A destination that has been added meanwhile must get these events from the next round.
+static bool gather_stored(struct round *round)
+{
+    CLEANUP_JSON struct json_object *events = json_object_new_array();
+    CLEANUP_JSON struct json_object *positions = read_events(&round->ledger, events);
+    if (have_destinations_changed(round->settings))
+        return false;
+    json_object_object_add(round->ledger.state, "positions", json_object_get(positions));
+    for (size_t i = 0; i < json_length(events); i++)
+        ledger_take_event(&round->ledger, json_at(events, i));
+    ledger_forget_events(&round->ledger);
+    const struct health_wish wish = make_wish();
+    CLEANUP_JSON struct json_object *report = health_gather(&wish);
+    report_filter(report, is_for_stored_round);
+    ledger_take_conditions(&round->ledger, report, true);
+    return true;
 }
 
 // Two hosts may both take themselves for the first, as when one's listener is slow.
@@ -288,19 +364,13 @@ static void run_as_sender(struct json_object *settings, struct text *why)
     round.folder = folder;
     if (json_number(round.saved, "serial") > json_number(stored, "serial"))
         record_write_spared(folder, STORED_LEDGER, round.saved); // an earlier round could not
-    take_events(&round.ledger);
-    if (have_destinations_changed(settings)) {
-        round_deinit(&round); // unsaved, so the next round gives these events to a new one too
-        return;
+    round.gather = gather_stored;
+    if (gather_stored(&round)) {
+        for (size_t i = 0; i < json_length(round.ledger.destinations); i++)
+            backlog_balance(
+                ledger_outbox(round.ledger.state, json_at(round.ledger.destinations, i)), volume);
+        send_due(&round);
     }
-    const struct health_wish wish = make_wish();
-    CLEANUP_JSON struct json_object *report = health_gather(&wish);
-    report_filter(report, is_for_stored_round);
-    ledger_take_conditions(&round.ledger, report, true);
-    for (size_t i = 0; i < json_length(round.ledger.destinations); i++)
-        backlog_balance(ledger_outbox(round.ledger.state, json_at(round.ledger.destinations, i)),
-                        volume);
-    send_due(&round);
     round_deinit(&round);
 }
 
@@ -334,25 +404,32 @@ void sender_run_stored_round(void)
 }
 
 // A host that is no longer the first still reports the end of what it has announced.
-void sender_run_local_round(void)
+static bool gather_local(struct round *round)
 {
     static struct survey survey;
+    const struct health_wish wish = make_wish();
+    renew_report(json_text(round->settings, "volume"), &wish);
+    survey_init(&survey);
+    bool is_first = survey_find_first(&survey) == survey.nodes.own;
+    bool has_work = is_first || ledger_is_busy(round->ledger.state);
+    CLEANUP_JSON struct json_object *report = has_work ? merge_mounts(&survey) : NULL;
+    if (has_work)
+        ledger_take_conditions(&round->ledger, report, is_first);
+    survey_deinit(&survey);
+    return has_work;
+}
+
+void sender_run_local_round(void)
+{
     struct round round;
     CLEANUP_JSON struct json_object *settings = settings_read_copy();
     if (settings == NULL)
         return;
-    const struct health_wish wish = make_wish();
-    survey_renew_own(json_text(settings, "volume"), &wish);
-    survey_init(&survey);
-    bool is_first = survey_find_first(&survey) == survey.nodes.own;
     round_init(&round, settings, LOCAL_LEDGER, NULL);
-    if (is_first || ledger_is_busy(round.ledger.state)) {
-        CLEANUP_JSON struct json_object *report = survey_merge_mounts(&survey);
-        ledger_take_conditions(&round.ledger, report, is_first);
+    round.gather = gather_local;
+    if (gather_local(&round))
         send_due(&round);
-    }
     round_deinit(&round);
-    survey_deinit(&survey);
 }
 
 // --- describing ----------------------------------------------------------------------------------
@@ -365,7 +442,7 @@ static void add_destination(struct json_object *rows, struct json_object *destin
     json_add_number(row, "waiting", backlog_count_waiting(outbox));
     json_object_object_add(row, "sent_ms",
                            json_object_get(json_object_object_get(outbox, "sent_ms")));
-    json_add_text(row, "error", json_text_or(outbox, "error", json_string(outbox, "omission")));
+    json_add_text(row, "error", outbox_error(outbox));
     json_object_array_add(rows, row);
 }
 
@@ -385,7 +462,7 @@ static void add_condition(struct json_object *rows, struct json_object *conditio
 static void add_conditions(struct json_object *rows, struct survey *survey,
                            struct json_object *state)
 {
-    CLEANUP_JSON struct json_object *mounts = survey_merge_mounts(survey);
+    CLEANUP_JSON struct json_object *mounts = merge_mounts(survey);
     struct json_object *known = json_object_object_get(state, "conditions");
     for (unsigned i = 0; i < json_count(mounts, "conditions"); i++)
         add_condition(rows, json_element(mounts, "conditions", i));
@@ -399,16 +476,6 @@ static void add_conditions(struct json_object *rows, struct survey *survey,
     }
 }
 
-// The hosts report from their second round after the first destination was added.
-static unsigned find_sender(struct survey *survey, struct json_object *settings)
-{
-    unsigned sender = survey_find_sender(survey);
-    uint64_t added_ms = json_number(json_element(settings, "destinations", 0), "added_ms");
-    return sender == NODES_MAX && clock_now_ms(CLOCK_REALTIME) < added_ms + FIRST_REPORT_MS
-               ? survey_foresee_sender(json_text(settings, "volume"))
-               : sender;
-}
-
 struct json_object *sender_describe(struct json_object *settings)
 {
     static struct survey survey;
@@ -418,15 +485,11 @@ struct json_object *sender_describe(struct json_object *settings)
     struct json_object *conditions = json_add_array(result, "conditions");
     if (json_count(settings, "destinations") == 0)
         return result;
-    CLEANUP_CLOSE int folder =
-        record_folder_open(json_text(settings, "volume"), SETTINGS_SENDER_FOLDER, false);
-    CLEANUP_JSON struct json_object *stored =
-        folder >= 0 ? record_read(folder, STORED_LEDGER) : NULL;
-    CLEANUP_JSON struct json_object *state = load(STORED_LEDGER, stored);
+    CLEANUP_JSON struct json_object *state = outbox_read_ledger(settings);
     for (unsigned i = 0; i < json_count(settings, "destinations"); i++)
         add_destination(destinations, json_element(settings, "destinations", i), state);
     survey_init(&survey);
-    unsigned sender = find_sender(&survey, settings);
+    unsigned sender = survey_find_sender(&survey, settings);
     // Without a sender nothing would take out those that have ended.
     add_conditions(conditions, &survey, sender != NODES_MAX ? state : NULL);
     json_add_text(result, "sender", sender != NODES_MAX ? survey.nodes.each[sender].name : NULL);

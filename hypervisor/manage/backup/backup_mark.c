@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/vm_glance.h"
 
 #define ATTRIBUTE "trusted.lunvm.backup-job"
 
@@ -26,16 +27,40 @@ static bool fail(const char *verb, const char *directory, struct text *why)
     return false;
 }
 
-bool backup_mark_read(const char *directory, struct backup_mark *mark, struct text *why)
+// False if the daemon has not told both.
+static bool read_at_glance(struct vm_glance *glance, const char *directory,
+                           struct persistent_id *id, char value[VALUE_BYTES])
+{
+    const char *name = basename(directory);
+    struct peek *peek = &glance->files;
+    vm_glance_enter(glance, directory, (size_t)(name - 1 - directory));
+    *peek = (struct peek){.count = 0};
+    peek_add(peek, PEEK_ATTRIBUTE, name, "", PERSISTENT_ID_NAME);
+    peek_add(peek, PEEK_ATTRIBUTE, name, "", ATTRIBUTE);
+    peek_ask(peek, glance->descriptor);
+    const struct peek_answer *own = peek_find(peek, PEEK_ATTRIBUTE, name, "", PERSISTENT_ID_NAME);
+    const struct peek_answer *mark = peek_find(peek, PEEK_ATTRIBUTE, name, "", ATTRIBUTE);
+    if (own == NULL || mark == NULL || mark->error == ENOENT ||
+        !persistent_id_decode(own->bytes, own->length, id))
+        return false;
+    vm_glance_copy(mark, value, VALUE_BYTES);
+    return true;
+}
+
+bool backup_mark_read(const char *directory, struct vm_glance *glance, struct backup_mark *mark,
+                      struct text *why)
 {
     char value[VALUE_BYTES] = "";
     struct persistent_id id;
     *mark = (struct backup_mark){.is_set = false};
-    if (!vm_id_read_directory(directory, &id, why))
-        return false;
+    if (glance == NULL || !read_at_glance(glance, directory, &id, value)) {
+        if (!vm_id_read_directory(directory, &id, why))
+            return false;
+        if (getxattr(directory, ATTRIBUTE, value, sizeof(value) - 1) < 0 && errno != ENODATA &&
+            errno != EOPNOTSUPP)
+            return fail("read", directory, why);
+    }
     text_copy(mark->vm_id, sizeof(mark->vm_id), id.text);
-    if (getxattr(directory, ATTRIBUTE, value, sizeof(value) - 1) < 0)
-        return errno == ENODATA || errno == EOPNOTSUPP || fail("read", directory, why);
     mark->is_set = strncmp(value, id.text, PERSISTENT_ID_BYTES - 1) == 0;
     if (mark->is_set)
         text_copy(mark->job, sizeof(mark->job), value + PERSISTENT_ID_BYTES);

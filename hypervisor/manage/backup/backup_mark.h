@@ -9,6 +9,8 @@
 
 #include "hypervisor/store/record.h"
 
+struct vm_glance;
+
 struct backup_mark {
     char vm_id[PERSISTENT_ID_BYTES];
     char job[RECORD_NAME_BYTES];
@@ -16,7 +18,9 @@ struct backup_mark {
 };
 
 // Both return false with one sentence in `why`. `job` may be empty.
-bool backup_mark_read(const char *directory, struct backup_mark *mark, struct text *why);
+// For many VMs, `glance` saves requests. It may be NULL.
+bool backup_mark_read(const char *directory, struct vm_glance *glance, struct backup_mark *mark,
+                      struct text *why);
 bool backup_mark_write(const char *directory, const char *job, struct text *why);
 // For a VM that was restored from a backup. `about` is what that says of itself, or its catalog, or
 // NULL. A copy takes over only in the original's directory. A failure is added to `warnings`.

@@ -11,13 +11,14 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/records/record_folder.h"
 
-#define VM(...)            LAYOUT_MEMBER(struct job_vm, __VA_ARGS__)
-#define FIGURE(name, type) LAYOUT_NAMED(#name, struct job_vm, figures.name, type)
-#define SETTING(...)       LAYOUT_MEMBER(struct job_settings, __VA_ARGS__)
-#define SERIES(...)        LAYOUT_MEMBER(struct job_series, __VA_ARGS__)
-#define DISK(...)          LAYOUT_MEMBER(struct job_disk, __VA_ARGS__)
-#define NAMED(name, ...)   LAYOUT_NAMED(name, struct job_settings, __VA_ARGS__)
-#define STATE(...)         LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
+#define VM(...)             LAYOUT_MEMBER(struct job_vm, __VA_ARGS__)
+#define FIGURE(name, type)  LAYOUT_NAMED(#name, struct job_vm, figures.name, type)
+#define SETTING(...)        LAYOUT_MEMBER(struct job_settings, __VA_ARGS__)
+#define SERIES(...)         LAYOUT_MEMBER(struct job_series, __VA_ARGS__)
+#define DISK(...)           LAYOUT_MEMBER(struct job_disk, __VA_ARGS__)
+#define NAMED(name, ...)    LAYOUT_NAMED(name, struct job_settings, __VA_ARGS__)
+#define FORMER(name, field) LAYOUT_NAMED(name, struct former_retention, field, LAYOUT_NUMBER)
+#define STATE(...)          LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
 
 // Release 0.4.0 has stored this after the name of the place, to keep 0.3.0 from running some jobs.
 #define VERSION_2 "/2"
@@ -26,12 +27,13 @@ const struct layout job_named_layout =
     LAYOUT(struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
            VM(directory, LAYOUT_STRING, .is_required = true));
 
-const struct layout job_result_layout = LAYOUT(
-    struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
-    VM(directory, LAYOUT_STRING, .is_required = true), VM(success, LAYOUT_NUMBER),
-    VM(error, LAYOUT_STRING), FIGURE(failure, LAYOUT_NUMBER), FIGURE(duration_ms, LAYOUT_NUMBER),
-    FIGURE(bytes, LAYOUT_NUMBER), FIGURE(restored_bytes, LAYOUT_NUMBER),
-    FIGURE(good, LAYOUT_OPTIONAL), FIGURE(damaged, LAYOUT_OPTIONAL));
+const struct layout job_result_layout =
+    LAYOUT(struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
+           VM(directory, LAYOUT_STRING, .is_required = true), VM(success, LAYOUT_NUMBER),
+           VM(error, LAYOUT_STRING), VM(retention_hold, LAYOUT_STRING),
+           FIGURE(failure, LAYOUT_NUMBER), FIGURE(duration_ms, LAYOUT_NUMBER),
+           FIGURE(bytes, LAYOUT_NUMBER), FIGURE(restored_bytes, LAYOUT_NUMBER),
+           FIGURE(good, LAYOUT_OPTIONAL), FIGURE(damaged, LAYOUT_OPTIONAL));
 
 const struct layout job_series_layout =
     LAYOUT(struct job_series, SERIES(vm_id, LAYOUT_TEXT), SERIES(place, LAYOUT_TEXT),
@@ -42,30 +44,41 @@ const struct layout job_disk_layout =
            DISK(directory, LAYOUT_STRING, .is_required = true),
            DISK(file, LAYOUT_STRING, .is_required = true));
 
-const struct layout job_settings_layout = LAYOUT(
-    struct job_settings, SETTING(id, LAYOUT_TEXT, .is_required = true),
-    SETTING(added, LAYOUT_NUMBER), SETTING(changed, LAYOUT_NUMBER),
-    NAMED("place", versioned_place, LAYOUT_TEXT, .is_required = true),
-    SETTING(interval_seconds, LAYOUT_NUMBER, .is_required = true),
-    SETTING(offset_seconds, LAYOUT_OPTIONAL),
-    NAMED("keep", keep.last, LAYOUT_NUMBER, .is_required = true),
-    NAMED("keep_daily", keep.periods[RETENTION_DAY], LAYOUT_NUMBER),
-    NAMED("keep_weekly", keep.periods[RETENTION_WEEK], LAYOUT_NUMBER),
-    NAMED("keep_monthly", keep.periods[RETENTION_MONTH], LAYOUT_NUMBER),
-    SETTING(compress, LAYOUT_FLAG), SETTING(excluded_vms, LAYOUT_LIST, .item = &job_named_layout),
-    SETTING(excluded_disks, LAYOUT_LIST, .item = &job_disk_layout),
-    SETTING(full_every, LAYOUT_NUMBER, .is_required = true),
-    SETTING(verify, LAYOUT_FLAG, .is_required = true),
-    SETTING(enabled, LAYOUT_FLAG, .is_required = true),
-    SETTING(all, LAYOUT_FLAG, .is_required = true),
-    SETTING(vms, LAYOUT_LIST, .item = &job_named_layout),
-    SETTING(tags, LAYOUT_TEXTS, .is_required = true),
-    SETTING(folders, LAYOUT_TEXTS, .is_required = true), SETTING(choice, LAYOUT_TEXT),
-    SETTING(volumes, LAYOUT_TEXTS));
+const struct layout former_retention_layout = LAYOUT(
+    struct former_retention, FORMER("left_seconds", grace.left_s), FORMER("seen", grace.seen),
+    FORMER("keep", policy.last), FORMER("keep_daily", policy.periods[RETENTION_DAY]),
+    FORMER("keep_weekly", policy.periods[RETENTION_WEEK]),
+    FORMER("keep_monthly", policy.periods[RETENTION_MONTH]),
+    FORMER("interval_seconds", policy.rhythm.interval_s),
+    FORMER("offset_seconds", policy.rhythm.offset_s));
+
+const struct layout job_settings_layout =
+    LAYOUT(struct job_settings, SETTING(id, LAYOUT_TEXT, .is_required = true),
+           SETTING(added, LAYOUT_NUMBER), SETTING(changed, LAYOUT_NUMBER),
+           NAMED("place", versioned_place, LAYOUT_TEXT, .is_required = true),
+           SETTING(interval_seconds, LAYOUT_NUMBER, .is_required = true),
+           SETTING(offset_seconds, LAYOUT_OPTIONAL),
+           NAMED("keep", keep.last, LAYOUT_NUMBER, .is_required = true),
+           NAMED("keep_daily", keep.periods[RETENTION_DAY], LAYOUT_NUMBER),
+           NAMED("keep_weekly", keep.periods[RETENTION_WEEK], LAYOUT_NUMBER),
+           NAMED("keep_monthly", keep.periods[RETENTION_MONTH], LAYOUT_NUMBER),
+           NAMED("former_retention", former, LAYOUT_LIST, .item = &former_retention_layout),
+           SETTING(compress, LAYOUT_FLAG), SETTING(library, LAYOUT_FLAG),
+           SETTING(excluded_vms, LAYOUT_LIST, .item = &job_named_layout),
+           SETTING(excluded_disks, LAYOUT_LIST, .item = &job_disk_layout),
+           SETTING(full_every, LAYOUT_NUMBER, .is_required = true),
+           SETTING(verify, LAYOUT_FLAG, .is_required = true),
+           SETTING(enabled, LAYOUT_FLAG, .is_required = true),
+           SETTING(all, LAYOUT_FLAG, .is_required = true),
+           SETTING(vms, LAYOUT_LIST, .item = &job_named_layout),
+           SETTING(tags, LAYOUT_TEXTS, .is_required = true),
+           SETTING(folders, LAYOUT_TEXTS, .is_required = true), SETTING(choice, LAYOUT_TEXT),
+           SETTING(volumes, LAYOUT_TEXTS));
 
 static const struct layout state_layout = LAYOUT(
     struct job_state, STATE(version, LAYOUT_NUMBER), STATE(id, LAYOUT_TEXT),
     STATE(attempt, LAYOUT_NUMBER), STATE(success, LAYOUT_NUMBER), STATE(failure, LAYOUT_NUMBER),
+    STATE(counted, LAYOUT_NUMBER), STATE(other_runs, LAYOUT_JSON),
     STATE(duration_ms, LAYOUT_NUMBER), STATE(node, LAYOUT_TEXT), STATE(error, LAYOUT_STRING),
     STATE(settings_error, LAYOUT_STRING), STATE(predecessors, LAYOUT_TEXTS),
     STATE(unfinished, LAYOUT_FLAG), STATE(freezing, LAYOUT_STRING), STATE(choice, LAYOUT_TEXT),
@@ -225,38 +238,64 @@ static uint64_t interval_of(const struct backup_job *job)
     return job->settings.interval_seconds;
 }
 
-// What makes the job's periods begin at multiples of its interval, as those of due_jobs.h do.
-static uint64_t shift_of(const struct backup_job *job)
+static struct job_rhythm rhythm_of(const struct backup_job *job)
 {
-    return interval_of(job) - job->settings.offset_seconds.value % interval_of(job);
+    return (struct job_rhythm){interval_of(job), job->settings.offset_seconds.value};
+}
+
+static struct job_times times_of(const struct backup_job *job)
+{
+    const struct job_settings *settings = &job->settings;
+    // With a time of day, also the first run waits for it.
+    bool waits = job->state.success == 0 && settings->offset_seconds.is_set;
+    return (struct job_times){.rhythm = rhythm_of(job),
+                              .retry_s = BACKUP_JOB_RETRY_S,
+                              .added = settings->added,
+                              .attempt = job->state.attempt,
+                              .success = waits ? settings->added : job->state.success,
+                              .has_failed = job->state.error != NULL,
+                              .others = job_other_runs_decode(job->state.other_runs)};
+}
+
+struct retention_policy backup_job_policy(const struct backup_job *job)
+{
+    struct retention_policy policy = job->settings.keep;
+    policy.rhythm = rhythm_of(job);
+    return policy;
+}
+
+const char *backup_job_find_hold(const struct backup_job *job)
+{
+    const char *hold = NULL;
+    for (size_t i = 0; hold == NULL && i < job->state.vms.count; i++)
+        hold = job_vm_at(&job->state.vms, i)->retention_hold;
+    return hold;
+}
+
+void backup_job_note_run(struct backup_job *job, uint64_t now)
+{
+    const struct job_times times = times_of(job);
+    json_object_put(job->state.other_runs);
+    job->state.other_runs = job_other_runs_encode(job_note_run(&times, now));
+    job->state.attempt = now;
 }
 
 uint64_t backup_job_period(const struct backup_job *job, uint64_t now)
 {
-    return now - (now + shift_of(job)) % interval_of(job);
+    const struct job_rhythm rhythm = rhythm_of(job);
+    return job_period_start(&rhythm, now);
 }
 
 uint64_t backup_job_due_time(const struct backup_job *job, uint64_t now)
 {
-    const struct job_settings *settings = &job->settings;
-    uint64_t shift = shift_of(job), added = settings->added;
-    uint64_t done = job->state.success;
-    // With a time of day, also the first run waits for it.
-    if (done == 0 && settings->offset_seconds.is_set)
-        done = added;
-    const struct job_times times = {.interval_s = interval_of(job),
-                                    .retry_s = BACKUP_JOB_RETRY_S,
-                                    .added = added + shift,
-                                    .success = done != 0 ? done + shift : 0};
-    return job_is_ahead(&times, now + shift) ? backup_job_period(job, now)
-                                             : job_next_period(&times) - shift;
+    const struct job_times times = times_of(job);
+    return job_due_time(&times, now);
 }
 
 uint64_t backup_job_next_time(const struct backup_job *job, uint64_t now)
 {
-    uint64_t due = backup_job_due_time(job, now), attempt = job->state.attempt;
-    bool waits = job->state.error != NULL && attempt <= now + BACKUP_JOB_RETRY_S;
-    return waits ? MAX(due, attempt + MIN(interval_of(job), BACKUP_JOB_RETRY_S)) : due;
+    const struct job_times times = times_of(job);
+    return job_next_time(&times, now);
 }
 
 bool backup_job_is_overdue(const struct backup_job *job, bool is_running, uint64_t now)

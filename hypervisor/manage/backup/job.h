@@ -11,8 +11,8 @@
 #include <stdint.h>
 
 #include "base/host/paths.h"
+#include "base/jobs/job_policy.h"
 #include "fs/protocol/event_post.h"
-#include "hypervisor/manage/backup/retention.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/store/record.h"
 
@@ -36,8 +36,9 @@ struct job_vm {
     char id[PERSISTENT_ID_BYTES];            // empty from release 0.3.0, until selection_settle
     char identity[FILE_IDENTITY_TEXT_BYTES]; // the `first` of the ID, which names its series
     char *directory;                         // where it was last
-    uint64_t success;                        // only in the state, as the next
+    uint64_t success;                        // only in the state, as the next ones
     char *error;                             // or NULL
+    char *retention_hold;                    // why none of its backups could be deleted, or NULL
     struct job_figures figures;
 };
 
@@ -47,16 +48,25 @@ struct job_disk {
     char *directory, *file; // when it was chosen
 };
 
+// A retention that a user has replaced by one that may keep less. It applies for some more days.
+struct former_retention {
+    struct json_object *stored;
+    struct retention_policy policy;
+    struct countdown grace;
+};
+
 struct job_settings {
     struct json_object *stored;
     char id[PLACE_ID_BYTES];
     uint64_t added, changed;
     char place[RECORD_NAME_BYTES], versioned_place[RECORD_KEY_BYTES];
     uint64_t interval_seconds, full_every;
-    struct retention_policy keep;
+    struct retention_policy keep; // without its rhythm; see backup_job_policy
+    struct layout_list former;    // of struct former_retention
     struct layout_optional offset_seconds;
     bool verify, enabled, compress;
     bool all;
+    bool library;           // of each volume too
     struct layout_list vms; // of struct job_vm
     struct paths tags, folders;
     struct layout_list excluded_vms;   // of struct job_vm
@@ -80,7 +90,9 @@ struct job_state {
     uint64_t version;
     char id[PLACE_ID_BYTES]; // of the settings
     uint64_t attempt, success, failure;
-    uint64_t duration_ms; // of the last run that has ended
+    uint64_t counted; // when the figures were last compared with the place between runs
+    struct json_object *other_runs; // see base/jobs/due_jobs.h
+    uint64_t duration_ms;           // of the last run that has ended
     char node[HOST_NAME_MAX + 1];
     char *error;               // or NULL
     char *settings_error;      // why the last run has not stored the cluster's settings, or NULL
@@ -93,7 +105,7 @@ struct job_state {
 };
 
 extern const struct layout job_settings_layout, job_named_layout, job_result_layout,
-    job_series_layout, job_disk_layout;
+    job_series_layout, job_disk_layout, former_retention_layout;
 
 struct backup_job {
     struct record record;
@@ -138,6 +150,11 @@ void backup_job_post(const struct backup_job *job, enum event_level level, const
                      const char *what, const char *detail);
 
 bool backup_job_is_running(const struct backup_job *job);
+struct retention_policy backup_job_policy(const struct backup_job *job);
+// Why the last run could delete no backups of some VM, or NULL.
+const char *backup_job_find_hold(const struct backup_job *job);
+// Records in the state, in memory, that a run begins.
+void backup_job_note_run(struct backup_job *job, uint64_t now);
 // The start of the interval that `now` is in.
 uint64_t backup_job_period(const struct backup_job *job, uint64_t now);
 // From when on it needs a successful run.

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/mount_type.h"
+#include "hypervisor/manage/backup/job_figures.h"
 #include "hypervisor/manage/backup/repository.h"
 #include "hypervisor/manage/backup/selection.h"
 
@@ -95,7 +96,7 @@ bool backup_jobs_list_due(struct paths *names, struct text *why)
         bool is_running = backup_job_is_running(&job);
         if (backup_job_is_overdue(&job, is_running, now))
             report_overdue(&job, is_running, now);
-        if (!is_running && job.settings.enabled && now >= backup_job_next_time(&job, now))
+        if (!is_running && (backup_job_is_due(&job, 0) || job_figures_are_old(&job)))
             paths_add(names, all.each[i]);
     }
     return is_whole;

@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/backup/job_figures.h"
 
+#include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "hypervisor/manage/backup/job_snapshots.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/backup/vm_backup.h"
 #include "hypervisor/storage/backup_contents.h"
+
+enum { RECOUNT_S = 3600 };
 
 static uint64_t allocated_bytes(const struct backup_contents *contents)
 {
@@ -48,7 +53,7 @@ void job_figures_count(const struct backup_job *job, struct repository *reposito
 {
     for (size_t i = 0; i < job->state.vms.count; i++) {
         struct job_vm *vm = job_vm_at(&job->state.vms, i);
-        const struct job_series *own = backup_job_find_series(job, vm->id);
+        struct job_series *own = backup_job_find_series(job, vm->id);
         uint64_t good = 0;
         SERIES(series);
         TEXT(name, NAME_MAX + 1);
@@ -56,8 +61,10 @@ void job_figures_count(const struct backup_job *job, struct repository *reposito
         if (own == NULL)
             continue;
         backup_job_name_series(job, vm->identity, own->number, &name);
-        if (!series_open(&series, repository, name.bytes, false, &ignored))
+        if (!series_open_all(&series, repository, name.bytes, &ignored))
             continue;
+        if (series_count(&series) == 0) // health says so, and the next run need not
+            own->newest[0] = '\0';
         series_check(&series);
         CLEANUP_FREE struct retention_backup *all = series_summarize(&series);
         for (size_t j = 0; j < series_count(&series); j++)
@@ -65,4 +72,48 @@ void job_figures_count(const struct backup_job *job, struct repository *reposito
         vm->figures.good = (struct layout_optional){true, good};
         vm->figures.damaged = (struct layout_optional){true, series_count(&series) - good};
     }
+}
+
+// A job that runs counts for itself. `repository` is NULL if the place cannot be opened.
+static void renew(struct backup_job *job, struct repository *repository)
+{
+    TEXT(ignored, 1); // the job's next run counts them
+    CLEANUP_CLOSE int lock = json_folder_lock(
+        &job->record.folder, record_file(&job->record, BACKUP_JOB_LOCK).name, false, &ignored);
+    uint64_t attempt = job->state.attempt;
+    // After a run meanwhile, restic's list would be out of date.
+    if (lock < 0 || !backup_job_load_state(job, &ignored) || job->state.attempt != attempt)
+        return;
+    if (repository != NULL)
+        job_figures_count(job, repository);
+    job->state.counted = clock_now_s(CLOCK_REALTIME);
+    backup_job_save_state(job, &ignored);
+}
+
+void job_figures_renew(struct repository *repository)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    TEXT(ignored, 1); // the job's next run counts them
+    if (*repository->place.name != '\0')
+        record_list(&backup_job_records, &names, &ignored);
+    for (size_t i = 0; i < names.count; i++) {
+        BACKUP_JOB(job);
+        if (backup_job_load(&job, names.each[i], &ignored) && !job.record.is_on_copy &&
+            strcmp(job.settings.place, repository->place.name) == 0)
+            renew(&job, repository);
+    }
+}
+
+bool job_figures_are_old(const struct backup_job *job)
+{
+    return job->settings.enabled && job->state.series.count > 0 &&
+           clock_now_s(CLOCK_REALTIME) > MAX(job->state.counted, job->state.attempt) + RECOUNT_S;
+}
+
+void job_figures_recount(struct backup_job *job)
+{
+    REPOSITORY(repository);
+    TEXT(ignored, 1); // the job's next run reports it
+    bool is_open = repository_open(&repository, job->settings.place, REPOSITORY_LIST, &ignored);
+    renew(job, is_open ? &repository : NULL);
 }

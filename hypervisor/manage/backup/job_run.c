@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/backup/job_run.h"
 
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -11,12 +12,16 @@
 #include "base/host/paths.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/plural.h"
+#include "fs/protocol/promises/host_clocks.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/backup/backup_mark.h"
+#include "hypervisor/manage/backup/deletion.h"
 #include "hypervisor/manage/backup/job_due.h"
 #include "hypervisor/manage/backup/job_figures.h"
 #include "hypervisor/manage/backup/job_snapshots.h"
+#include "hypervisor/manage/backup/library.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/backup/vm_backup.h"
 #include "hypervisor/manage/places/place.h"
@@ -30,7 +35,9 @@ struct run {
     const struct backup_run_options *options;
     struct repository *repository;
     struct stop_request stop;
+    struct host_clocks clocks;
     uint64_t begun;
+    bool is_retry; // by the timer, after a run of this period that has failed or was cut off
     unsigned count, failed_count;
     struct text *failures;
     struct candidates all;
@@ -58,6 +65,7 @@ static struct job_vm *add_result(const struct run *run, const struct layout_list
         result->success = earlier->success;
         result->figures = earlier->figures;
         layout_string_set(&result->error, earlier->error);
+        layout_string_set(&result->retention_hold, earlier->retention_hold);
     }
     return result;
 }
@@ -80,11 +88,11 @@ static void fail_vm(struct run *run, struct job_vm *result, const char *error)
              basename(result->directory), error);
 }
 
-static bool has_backup_of_period(const struct run *run, struct job_vm *result)
+// A date in the future counts, or hosts whose clocks differ would repeat each other's backups.
+static bool is_done_already(const struct run *run, const struct job_vm *result)
 {
-    uint64_t success = result->success;
-    return result->error == NULL && success <= run->begun &&
-           success >= backup_job_period(run->job, run->begun);
+    return run->is_retry && result->error == NULL &&
+           result->success >= backup_job_period(run->job, run->begun);
 }
 
 static void warn(const struct run *run, const struct candidate *vm, enum event_level level,
@@ -125,6 +133,7 @@ static struct vm_backup prepare(struct run *run, struct candidate *vm, struct jo
                               .result = result,
                               .wants_full = run->options->wants_full,
                               .stop = &run->stop,
+                              .clocks = &run->clocks,
                               .leftover = leftover};
 }
 
@@ -143,6 +152,11 @@ static bool prune_all(struct run *run, enum repository_sweep when, struct text *
         run->deleted_count += backup.deleted_count;
         report_findings(run, &backup);
     }
+    is_done &= deletion_complete(run->repository,
+                                 run->options->is_final
+                                     ? NULL
+                                     : host_clocks_read(&run->clocks, run->job->record.folder.path),
+                                 &run->deleted_count, is_done ? why : &later);
     return repository_sweep(run->repository, when, is_done ? why : &later) && is_done;
 }
 
@@ -158,16 +172,40 @@ static void sweep(struct run *run)
                     "has not deleted old backups: ", why.bytes);
 }
 
+static void report_hold(const struct run *run)
+{
+    const char *hold = backup_job_find_hold(run->job);
+    TEXT(sentence, ERROR_BYTES);
+    if (hold == NULL)
+        return;
+    text_add(&sentence, "old backups are not deleted: %s", hold);
+    run->options->warn(sentence.bytes);
+}
+
 // Unless it `renews`, the administrator's word that the VM needs no backups stands.
 static void mark(const struct backup_job *job, const struct candidate *vm, bool renews)
 {
     struct backup_mark found;
     TEXT(why, ERROR_BYTES);
-    if (backup_mark_read(vm->directory, &found, &why) &&
+    if (backup_mark_read(vm->directory, NULL, &found, &why) &&
         (!found.is_set || (renews && strcmp(found.job, job->record.name) != 0)))
         backup_mark_write(vm->directory, job->record.name, &why);
     if (why.length > 0)
         backup_job_post(job, EVENT_WARNING, "backup.unmarked", "has a problem: ", why.bytes);
+}
+
+static bool update_library(const struct run *run, const struct candidate *vm, struct text *why)
+{
+    CLEANUP_PATHS struct paths skipped = {.count = 0};
+    if (library_is_stand_in(vm->directory, NULL) && !library_update(vm->directory, &skipped, why))
+        return false;
+    for (size_t i = 0; i < skipped.count; i++) {
+        TEXT(sentence, ERROR_BYTES);
+        text_add(&sentence, "library/%s is not a regular file, and is not in the backup",
+                 skipped.each[i]);
+        run->options->warn(sentence.bytes);
+    }
+    return true;
 }
 
 static void back_up(struct run *run, struct candidate *vm, struct job_vm *result)
@@ -176,7 +214,7 @@ static void back_up(struct run *run, struct candidate *vm, struct job_vm *result
     TEXT(why, ERROR_BYTES);
     struct vm_backup backup = prepare(run, vm, result, &leftover);
     uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
-    bool is_done = vm_backup_make(&backup, &why);
+    bool is_done = update_library(run, vm, &why) && vm_backup_make(&backup, &why);
     if (backup.made != NULL)
         run->options->report(vm->directory, backup.made);
     report_findings(run, &backup);
@@ -199,7 +237,7 @@ static void miss_vm(struct run *run, struct job_vm *result)
     if (mount_type_is_below_volume(result->directory))
         fail_vm(run, result,
                 "the VM was deleted, or is not on this host's volumes; choose the job's VMs again");
-    else if (!run->options->is_scheduled || !has_backup_of_period(run, result))
+    else if (!is_done_already(run, result))
         fail_vm(run, result,
                 "its volume is not mounted on this host; mount it, or choose the job's VMs again");
 }
@@ -289,14 +327,18 @@ static void choose_vms(struct run *run)
     free(before.items);
 }
 
-static bool open_and_survey(struct run *run, struct text *why)
+static bool open_place(struct run *run, struct text *why)
 {
     run->repository->restic.stop = &run->stop;
-    return repository_open(run->repository, run->job->settings.place, REPOSITORY_USE, why) &&
-           selection_survey(&run->all, why);
+    return repository_open(run->repository, run->job->settings.place, REPOSITORY_USE, why);
 }
 
-// A run that fails is repeated, and its backups would displace older ones. So this fails none.
+static bool open_and_survey(struct run *run, struct text *why)
+{
+    return open_place(run, why) && selection_survey(&run->all, why);
+}
+
+// This fails no run, because the VMs have their backups.
 static void store_settings(struct run *run)
 {
     TEXT(why, ERROR_BYTES);
@@ -311,24 +353,71 @@ static void store_settings(struct run *run)
         run->options->warn(sentence.bytes);
 }
 
-static bool back_up_all(struct run *run, struct text *why)
+static void finish(struct run *run)
 {
-    const struct job_settings *settings = &run->job->settings;
-    TEXT(ignored, 1); // each backup tries that again
-    if (!open_and_survey(run, why))
-        return false;
-    choose_vms(run);
-    prune_all(run, SWEEP_IF_DELETED, &ignored);
-    for (size_t i = 0; i < run->all.count && !stop_request_has_come(&run->stop); i++) {
-        struct candidate *vm = &run->all.each[i];
-        struct job_vm *result = job_vm_find(&run->job->state.vms, vm->id.text);
-        if (selection_includes(settings, vm) &&
-            (!run->options->is_scheduled || !has_backup_of_period(run, result)))
-            back_up(run, vm, result);
-    }
     sweep(run);
     job_figures_count(run->job, run->repository);
     store_settings(run);
+    report_hold(run);
+}
+
+struct turn {
+    struct candidate *vm;
+    struct job_vm *result;
+    uint64_t weight; // 0 unless it has failed before
+};
+
+static uint64_t weigh(const struct candidate *vm)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    CLEANUP_CLOSE int folder = open(vm->directory, O_PATH | O_CLOEXEC);
+    uint64_t blocks = 1;
+    paths_add_entries(&names, folder, ".");
+    for (size_t i = 0; i < names.count; i++) {
+        struct stat status;
+        if (fstatat(folder, names.each[i], &status, AT_SYMLINK_NOFOLLOW) == 0)
+            blocks += (uint64_t)status.st_blocks;
+    }
+    return blocks;
+}
+
+static int lightest_first(const void *one, const void *other)
+{
+    const struct turn *a = one, *b = other;
+    return (a->weight > b->weight) - (a->weight < b->weight) ?: (a->vm > b->vm) - (a->vm < b->vm);
+}
+
+// One that does not fit may leave the place full, and so fail all after it. Those that have failed
+// therefore come last, and the largest at the end.
+static void back_up_due(struct run *run)
+{
+    CLEANUP_FREE struct turn *turns = memory_new((run->all.count + 1) * sizeof(*turns));
+    size_t count = 0;
+    for (struct candidate *vm = run->all.each; vm < run->all.each + run->all.count; vm++) {
+        struct job_vm *result = job_vm_find(&run->job->state.vms, vm->id.text);
+        if (selection_includes(&run->job->settings, vm) && !is_done_already(run, result))
+            turns[count++] = (struct turn){vm, result, result->error != NULL ? weigh(vm) : 0};
+    }
+    qsort(turns, count, sizeof(*turns), lightest_first);
+    for (size_t i = 0; i < count && !stop_request_has_come(&run->stop); i++)
+        back_up(run, turns[i].vm, turns[i].result);
+}
+
+static bool back_up_all(struct run *run, struct text *why)
+{
+    const struct job_settings *settings = &run->job->settings;
+    TEXT(problem, ERROR_BYTES);
+    TEXT(ignored, 1); // each backup tries that again
+    if (!open_and_survey(run, why))
+        return false;
+    if (!library_add_stand_ins(settings, &run->all, &problem)) {
+        text_add(run->failures, "library: %s", problem.bytes);
+        run->failed_count++;
+    }
+    choose_vms(run);
+    prune_all(run, SWEEP_IF_DELETED, &ignored);
+    back_up_due(run);
+    finish(run);
     if (run->failed_count > 0)
         text_fail(why, CODE_BACKUP, "%u of %u VM%s %s no new backup: %s", run->failed_count,
                   run->count, plural_s(run->count), plural(run->failed_count, "has", "have"),
@@ -337,6 +426,33 @@ static bool back_up_all(struct run *run, struct text *why)
         text_fail(why, CODE_CANCELLED, "the run was cancelled");
     else if (run->count == 0)
         text_fail(why, CODE_BACKUP, "no VM has the job's tags or is in its folders");
+    return why->length == 0;
+}
+
+static bool back_up_one(struct run *run, struct text *why)
+{
+    struct backup_job *job = run->job;
+    struct candidate *vm = run->all.each;
+    TEXT(ignored, 1); // the backup tries that again
+    selection_settle(&job->settings.vms, &run->all);
+    selection_settle(&job->state.vms, &run->all);
+    if (!selection_includes(&job->settings, vm)) {
+        text_fail(why, CODE_BACKUP, "the job %s does not back up %s; see `lunvm backup-job set`",
+                  job->record.name, vm->directory);
+        return false;
+    }
+    if (!open_place(run, why))
+        return false;
+    struct job_vm *result = job_vm_find(&job->state.vms, vm->id.text);
+    if (result == NULL)
+        result = add_result_of(run, &(struct layout_list){.count = 0}, vm);
+    prune_all(run, SWEEP_IF_DELETED, &ignored);
+    back_up(run, vm, result);
+    finish(run);
+    if (run->failed_count > 0)
+        text_fail(why, CODE_BACKUP, "%s", run->failures->bytes);
+    else if (run->stop.has_come)
+        text_fail(why, CODE_CANCELLED, "the run was cancelled");
     return why->length == 0;
 }
 
@@ -369,8 +485,13 @@ static void begin(struct run *run)
         thaw(state);
     layout_string_set(&state->freezing, NULL);
     node_name_own(state->node);
-    state->attempt = run->begun;
-    state->unfinished = true;
+    if (run->options->vm == NULL) {
+        run->is_retry = run->options->is_scheduled &&
+                        (state->unfinished || backup_job_next_time(run->job, run->begun) >
+                                                  backup_job_due_time(run->job, run->begun));
+        backup_job_note_run(run->job, run->begun);
+        state->unfinished = true;
+    }
     backup_job_save_state(run->job, &ignored);
 }
 
@@ -434,6 +555,20 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
     return is_done;
 }
 
+static bool run_for_one(struct backup_job *job, const struct backup_run_options *options,
+                        struct text *why)
+{
+    REPOSITORY(repository);
+    TEXT(failures, ERROR_BYTES);
+    struct run run = {
+        .job = job, .options = options, .repository = &repository, .failures = &failures};
+    stop_request_init(&run.stop);
+    begin(&run);
+    bool is_done = selection_add_named(&run.all, options->vm, why) && back_up_one(&run, why);
+    selection_release(&run.all);
+    return backup_job_save_state(job, is_done ? why : &failures) && is_done;
+}
+
 static int lock_job(const struct backup_job *job, struct text *why)
 {
     return json_folder_lock(&job->record.folder, record_file(&job->record, BACKUP_JOB_LOCK).name,
@@ -452,8 +587,14 @@ bool backup_job_run(const char *name, const struct backup_run_options *options, 
     BACKUP_JOB(job);
     if (!backup_job_load(&job, name, why) || !record_check_original(&job.record, why))
         return false;
-    if (options->is_scheduled && !backup_job_is_for_this_host(&job))
+    if (options->is_scheduled && !backup_job_is_for_this_host(&job)) {
+        if (!backup_job_is_due(&job, 0) && job_figures_are_old(&job))
+            job_figures_recount(&job);
         return true;
+    }
+    TEXT(problem, ERROR_BYTES);
+    if (!deletion_advance_retention(name, false, &problem))
+        options->warn(problem.bytes);
     CLEANUP_CLOSE int lock = lock_job(&job, why);
     if (lock == -EAGAIN)
         return options->is_scheduled || refuse_running(&job, why);
@@ -462,6 +603,8 @@ bool backup_job_run(const char *name, const struct backup_run_options *options, 
         return false;
     if (options->is_scheduled && !backup_job_is_due(&job, 0))
         return true;
+    if (options->vm != NULL)
+        return run_for_one(&job, options, why);
     int held = lock;
     lock = -1;
     return run_locked(&job, held, options, why);
@@ -473,18 +616,25 @@ bool backup_job_prune(const char *name, const struct backup_run_options *options
     BACKUP_JOB(job);
     REPOSITORY(repository);
     struct run run = {.job = &job, .options = options, .repository = &repository};
-    if (!backup_job_load(&job, name, why) || !record_check_original(&job.record, why))
+    if (!backup_job_load(&job, name, why) || !record_check_original(&job.record, why) ||
+        !deletion_advance_retention(name, options->is_final, why))
         return false;
     CLEANUP_CLOSE int lock = lock_job(&job, why);
     if (lock < 0)
         return lock == -EAGAIN && refuse_running(&job, why);
-    bool is_done = backup_job_load(&job, name, why) && open_and_survey(&run, why);
+    bool is_done = backup_job_load(&job, name, why) && open_and_survey(&run, why) &&
+                   (!job.settings.library || library_add_stand_ins(&job.settings, &run.all, why));
     selection_settle(&job.settings.vms, &run.all);
     selection_settle(&job.state.vms, &run.all);
     is_done = is_done && prune_all(&run, SWEEP_ALWAYS, why);
-    if (is_done)
+    if (is_done) {
         job_figures_count(&job, &repository);
+        job_figures_renew(&repository);
+    }
+    if (options->is_final && run.deleted_count > 0)
+        backup_job_post(&job, EVENT_WARNING, "backup.deleted", "has deleted backups for good", "");
     is_done = is_done && backup_job_save_state(&job, why);
+    report_hold(&run);
     *count = run.deleted_count;
     selection_release(&run.all);
     return is_done;
@@ -509,7 +659,8 @@ bool backup_job_remove(const char *name, struct text *why)
     mark_earlier(&job, &all);
     for (size_t i = 0; is_done && i < all.count; i++)
         is_done = job_snapshots_drop(&job.settings, &all.each[i], NULL, why);
-    return is_done && record_remove(record, why) &&
+    return is_done && library_remove_stand_ins(job.settings.id, why) &&
+           record_remove(record, why) &&
            json_folder_remove_spared(&record->folder, record_file(record, BACKUP_JOB_STATE).name,
                                      why) &&
            json_folder_remove(&record->folder, record_file(record, BACKUP_JOB_LATE).name, why);

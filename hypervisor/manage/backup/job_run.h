@@ -14,6 +14,10 @@ struct backup_run_options {
     // By the timer: only if the job is due, and only the VMs that lack this interval's backup.
     bool is_scheduled;
     bool wants_full;
+    bool is_final; // of pruning: what could still be undone is deleted too
+    // NULL, or the only VM to back up, as a user names it. That is no run of the job: it changes
+    // neither the job's outcome nor when it is due.
+    const char *vm;
     // Gets the directory of each VM that was backed up, and its new entry of the catalog.
     void (*report)(const char *directory, struct json_object *backup);
     // Gets what has gone wrong without failing the run.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/backup/job_snapshots.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 
@@ -69,7 +70,8 @@ bool job_snapshots_drop(const struct job_settings *settings, const struct candid
     TEXT(prefix, JOB_SNAPSHOT_BYTES);
     add_prefix(settings, &prefix);
     open_snapshots(vm, &snapshots);
-    bool is_done = snapshots.descriptor < 0 || json_folder_list(&snapshots, &names, why);
+    bool is_done = paths_add_entries(&names, snapshots.descriptor, ".") == 0 || errno == ENOENT ||
+                   json_folder_fail(&snapshots, "", why);
     for (size_t i = 0; i < names.count; i++) {
         char *name = names.each[i];
         const struct subcommand deletion = {"snapshot delete", vm->id.text, name, drop,

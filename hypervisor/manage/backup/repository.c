@@ -11,6 +11,7 @@
 void repository_close(struct repository *repository)
 {
     json_folder_close(&repository->folder);
+    json_folder_close(&repository->catalogs);
     cleanup_close_descriptor(&repository->lock);
     if (repository->restic.directory > 0)
         close(repository->restic.directory);
@@ -41,11 +42,25 @@ static bool reach(struct repository *repository, const char *name, struct text *
            place_check_answers(place->path, why);
 }
 
+bool repository_open_catalogs(const struct repository *repository, struct json_folder *folder,
+                              enum repository_use use, struct text *why)
+{
+    TEXT(below, NAME_MAX);
+    text_add(&below, "catalogs/%s", repository->place.id);
+    return json_folder_open_private(folder, repository->place.volume, below.bytes,
+                                    use == REPOSITORY_USE, why);
+}
+
 bool repository_open(struct repository *repository, const char *place, enum repository_use use,
                      struct text *why)
 {
-    return reach(repository, place, why) &&
-           (repository->type != &restic_repository || restic_repository_open(repository, use, why));
+    if (!reach(repository, place, why))
+        return false;
+    if (repository->type == &restic_repository)
+        return restic_repository_open(repository, use, why);
+    repository->keeps_catalogs_apart = repository->place.append_only;
+    return !repository->keeps_catalogs_apart ||
+           repository_open_catalogs(repository, &repository->catalogs, use, why);
 }
 
 bool repository_is_in_reach(const char *name)

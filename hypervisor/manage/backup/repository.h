@@ -53,6 +53,9 @@ struct repository {
     const struct repository_type *type;
     struct place place;        // of one that is given by its path, only `path`
     struct json_folder folder; // of the series; closed if restic has no catalogs yet
+    // Of an append-only share, which cannot replace a file. Closed while there are none.
+    bool keeps_catalogs_apart;
+    struct json_folder catalogs;
     // Of restic:
     struct restic restic;        // the caller may set its `stop` before it is opened
     struct json_object *series;  // by series and by backup, what restic_snapshots_list has given
@@ -61,13 +64,14 @@ struct repository {
     char volume_uuid[PERSISTENT_ID_BYTES]; // of the catalogs
     bool has_read_index;                   // from the repository, not from the cache
     bool checks_old_data; // this run has read a backup whole, in its turn or after damage
+    uint64_t waited_ms;   // for the locks of others
     int lock;             // shared; exclusive during a sweep
 };
 
 void repository_close(struct repository *repository);
 #define REPOSITORY(name)                                                                           \
-    __attribute__((cleanup(repository_close))) struct repository name = {.folder.descriptor = -1,  \
-                                                                         .lock = -1}
+    __attribute__((cleanup(repository_close))) struct repository name = {                          \
+        .folder.descriptor = -1, .catalogs.descriptor = -1, .lock = -1}
 
 enum repository_use {
     REPOSITORY_LIST, // changes nothing, reads no backup, and waits for no sweep
@@ -81,10 +85,14 @@ bool repository_open(struct repository *repository, const char *place, enum repo
 bool repository_is_in_reach(const char *name);
 bool repository_sweep(struct repository *repository, enum repository_sweep when, struct text *why);
 
+// Opens .lunvm/catalogs/ID on the volume of the place's record.
+bool repository_open_catalogs(const struct repository *repository, struct json_folder *folder,
+                              enum repository_use use, struct text *why);
 // For repository_open, once the place is loaded.
 bool restic_repository_open(struct repository *repository, enum repository_use use,
                             struct text *why);
-// Snapshots that are no backups. They stay if another command uses the repository.
+// Snapshots that are no backups. They stay if another command uses the repository, or it is
+// append-only.
 bool restic_repository_forget(struct repository *repository, const struct paths *restic_ids,
                               struct text *why);
 // restic's ID of a backup, or NULL.

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/library.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -154,10 +155,18 @@ bool selection_needs_labels(const struct job_settings *settings)
 
 bool selection_includes(const struct job_settings *settings, const struct candidate *vm)
 {
+    if (library_is_stand_in(vm->directory, NULL))
+        return settings->library;
     if (job_vm_find(&settings->excluded_vms, vm->id.text) != NULL)
         return false;
     bool is_included = settings->all || job_vm_find(&settings->vms, vm->id.text) != NULL;
     for (unsigned i = 0; !is_included && i < vm->labels.tag_count; i++)
         is_included = paths_have(&settings->tags, vm->labels.tags[i]);
     return is_included || paths_find_holder(&settings->folders, vm->labels.folder) != NULL;
+}
+
+bool selection_add_named(struct candidates *vms, const char *name, struct text *why)
+{
+    char directory[PATH_MAX];
+    return vm_name_resolve(name, NULL, directory, why) && selection_add(vms, directory, why);
 }

@@ -25,6 +25,8 @@ void selection_release(struct candidates *all);
     __attribute__((cleanup(selection_release))) struct candidates name = {.count = 0}
 
 bool selection_add(struct candidates *all, const char *directory, struct text *why);
+// The same for a VM as a user names it.
+bool selection_add_named(struct candidates *vms, const char *name, struct text *why);
 // Adds those of all volumes.
 bool selection_survey(struct candidates *all, struct text *why);
 // NULL if none has this ID.

@@ -9,7 +9,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/record_file.h"
 
-#define LOCK   "lock"
 #define DIGITS "0123456789abcdef"
 
 enum { ID_LENGTH_MAX = 64 };
@@ -55,6 +54,14 @@ size_t series_chain_start(const struct series *series, size_t index)
 {
     CLEANUP_FREE struct retention_backup *all = series_summarize(series);
     return retention_chain_start(all, index);
+}
+
+size_t series_chain_end(const struct series *series, size_t index)
+{
+    do
+        index++;
+    while (index < series_count(series) && !json_flag(series_at(series, index), "full"));
+    return index;
 }
 
 bool series_discards(const struct series *series, const char *backup)
@@ -105,7 +112,7 @@ struct record_file series_file(const char *backup, const char *ending)
 
 void series_add_path(const struct series *series, const char *backup, struct text *path)
 {
-    text_add(path, "%s/%s" SERIES_STREAM, series->folder.path, backup);
+    text_add(path, "%s/%s/%s" SERIES_STREAM, series->repository->folder.path, series->id, backup);
 }
 
 bool series_list_files(const struct json_folder *folder, const char *ending, struct paths *ids,
@@ -138,13 +145,35 @@ static bool is_valid(const struct series *series)
     return is_good;
 }
 
+static const struct json_folder *catalogs_of(const struct repository *repository)
+{
+    return repository->keeps_catalogs_apart ? &repository->catalogs : &repository->folder;
+}
+
+// A share that has become append-only has the catalog of that day, and the backups of release
+// 0.3.0 are known by nothing else.
+static struct json_object *read_catalog(const struct series *series)
+{
+    JSON_FOLDER(share);
+    TEXT(ignored, 1); // listing the backups reports it
+    errno = ENOENT;
+    struct json_object *catalog = series->folder.descriptor >= 0
+                                      ? record_read(series->folder.descriptor, SERIES_CATALOG)
+                                      : NULL;
+    if (catalog != NULL || errno != ENOENT || !series->repository->keeps_catalogs_apart)
+        return catalog;
+    if (json_folder_open(&share, &series->repository->folder, series->id, false, &ignored))
+        catalog = record_read(share.descriptor, SERIES_CATALOG);
+    errno = ENOENT;
+    return catalog;
+}
+
 static bool load(struct series *series, struct text *why)
 {
-    bool has_folder = series->folder.descriptor >= 0;
     json_object_put(series->catalog);
     series->found_count = series->damaged_count = 0;
-    series->catalog = has_folder ? record_read(series->folder.descriptor, SERIES_CATALOG) : NULL;
-    if (series->catalog == NULL && has_folder && errno != ENOENT && errno != EBADMSG)
+    series->catalog = read_catalog(series);
+    if (series->catalog == NULL && errno != ENOENT && errno != EBADMSG)
         return json_folder_fail(&series->folder, SERIES_CATALOG, why);
     if (!is_valid(series)) {
         json_object_put(series->catalog);
@@ -157,7 +186,7 @@ static bool load(struct series *series, struct text *why)
 
 bool series_list(const struct repository *repository, struct paths *ids, struct text *why)
 {
-    const struct json_folder *place = &repository->folder;
+    const struct json_folder *place = catalogs_of(repository);
     CLEANUP_PATHS struct paths names = {.count = 0};
     bool is_listed = place->descriptor < 0 || json_folder_list(place, &names, why);
     for (size_t i = 0; i < names.count; i++) {
@@ -172,7 +201,7 @@ bool series_list(const struct repository *repository, struct paths *ids, struct 
 bool series_open(struct series *series, struct repository *repository, const char *id, bool creates,
                  struct text *why)
 {
-    const struct json_folder *place = &repository->folder;
+    const struct json_folder *place = catalogs_of(repository);
     series_close(series);
     series->repository = repository;
     text_copy(series->id, sizeof(series->id), id);
@@ -183,12 +212,24 @@ bool series_open(struct series *series, struct repository *repository, const cha
            load(series, why);
 }
 
+bool series_open_all(struct series *series, struct repository *repository, const char *id,
+                     struct text *why)
+{
+    return series_open(series, repository, id, false, why) && series_reveal(series, why);
+}
+
+bool series_make_folder(struct series *series, struct text *why)
+{
+    return series->folder.descriptor >= 0 ||
+           json_folder_open(&series->folder, catalogs_of(series->repository), series->id, true,
+                            why);
+}
+
 bool series_lock(struct series *series, bool waits, struct text *why)
 {
-    if (series->folder.descriptor < 0 &&
-        !json_folder_open(&series->folder, &series->repository->folder, series->id, true, why))
+    if (!series_make_folder(series, why))
         return false;
-    series->lock = json_folder_lock(&series->folder, LOCK, waits, why);
+    series->lock = json_folder_lock(&series->folder, SERIES_LOCK, waits, why);
     if (series->lock == -EAGAIN)
         text_fail(why, CODE_BUSY, "a backup of %s is being made; try again later",
                   json_text(series->catalog, "vm"));
@@ -201,14 +242,20 @@ bool series_find(struct series *series, struct repository *repository, const cha
     CLEANUP_PATHS struct paths ids = {.count = 0};
     if (!series_list(repository, &ids, why))
         return false;
+    TEXT(problem, 2 * PATH_MAX);
     for (size_t i = 0; i < ids.count; i++) {
-        TEXT(ignored, 1); // damage elsewhere must not keep this one from being restored
-        if (series_open(series, repository, ids.each[i], false, &ignored) &&
+        TEXT(ignored, 1); // only the first failure is told, and only if no series has the backup
+        if (series_open_all(series, repository, ids.each[i],
+                            problem.length == 0 ? &problem : &ignored) &&
             (*index = series_index_of(series, backup)) < series_count(series))
             return true;
     }
-    text_fail(why, CODE_NO_BACKUP, "%s has no backup '%.80s'; `lunvm catalog show` lists them",
-              repository->place.path, backup);
+    if (problem.length > 0)
+        text_fail(why, problem.code, "the backup '%.80s' is in no series that can be read: %s",
+                  backup, problem.bytes);
+    else
+        text_fail(why, CODE_NO_BACKUP, "%s has no backup '%.80s'; `lunvm catalog show` lists them",
+                  repository->place.path, backup);
     return false;
 }
 
@@ -229,8 +276,12 @@ bool series_announce(struct series *series, const char *backup, struct text *why
 
 void series_discard(struct series *series, size_t first, size_t count)
 {
-    for (size_t i = first + count; i-- > first;) // an increment goes before its base
-        json_append_text(member(series, "discard"), json_text(series_at(series, i), "id"));
+    for (size_t i = first + count; i-- > first;) { // an increment goes before its base
+        const char *id = json_text(series_at(series, i), "id");
+        json_append_text(member(series, "discard"), id);
+        json_add_flag(member(series, "given_up") ?: json_add_object(series->catalog, "given_up"),
+                      id, true);
+    }
     if (count > 0)
         json_object_array_del_idx(member(series, "backups"), first, count);
 }
@@ -258,8 +309,10 @@ bool series_remove_discarded(struct series *series, struct text *why)
     bool is_done = json_folder_list(&series->folder, &names, why);
     for (size_t i = 0; is_done && i < json_length(discard); i++)
         is_done = remove_files(series, &names, json_object_get_string(json_at(discard, i)), why);
-    if (is_done)
+    if (is_done) {
         json_add_array(series->catalog, "discard");
+        json_object_object_del(series->catalog, "given_up");
+    }
     return is_done;
 }
 
@@ -267,7 +320,8 @@ bool series_remove_discarded(struct series *series, struct text *why)
 bool series_clean(struct series *series, struct text *why)
 {
     TEXT(ignored, 1); // it is saved again
-    if (series->repository->type->sweep != NULL || json_length(member(series, "discard")) == 0)
+    if (series->repository->type->sweep != NULL || series->repository->place.append_only ||
+        json_length(member(series, "discard")) == 0)
         return series_save(series, why);
     series_save(series, &ignored);
     return series_remove_discarded(series, why) && series_save(series, why);
@@ -278,7 +332,7 @@ bool series_remove(struct series *series, struct text *why)
 {
     if (!json_folder_remove(&series->folder, SERIES_CATALOG, why) ||
         !json_folder_remove(&series->folder, SERIES_DOUBT, why) ||
-        !json_folder_remove(&series->folder, LOCK, why))
+        !json_folder_remove(&series->folder, SERIES_LOCK, why))
         return false;
     close(series->lock); // NFS keeps a name for an open file
     series->lock = -1;
@@ -292,4 +346,23 @@ bool series_delete(struct series *series, struct text *why)
     if (series->repository->type->sweep != NULL && json_length(member(series, "discard")) > 0)
         return series_save(series, why);
     return series_remove_discarded(series, why) && series_remove(series, why);
+}
+
+// The share's own are those of the day on which it became append-only.
+bool series_return_catalogs(struct repository *repository, struct text *why)
+{
+    CLEANUP_PATHS struct paths ids = {.count = 0};
+    bool is_done = series_list(repository, &ids, why);
+    for (size_t i = 0; is_done && i < ids.count; i++) {
+        SERIES(series);
+        JSON_FOLDER(share);
+        is_done = series_open(&series, repository, ids.each[i], false, why);
+        if (!is_done || series.folder.descriptor < 0) // another cluster's
+            continue;
+        is_done = series_lock(&series, false, why) &&
+                  json_folder_open(&share, &repository->folder, series.id, true, why) &&
+                  json_folder_save(&share, SERIES_CATALOG, series.catalog, why) &&
+                  json_folder_remove(&series.folder, SERIES_CATALOG, why);
+    }
+    return is_done;
 }

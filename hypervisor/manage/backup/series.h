@@ -9,24 +9,30 @@
 //          ID.damaged     what a reader has found. It needs no lock, and outlives the catalog.
 //
 // A backup says of itself the catalog's first five members, and "series", "id", "number", "time",
-// "node", "snapshot", "excluded" and "crash_consistent". So the catalog is only a cache of that,
-// with "full", "bytes", "verified" and "problem" for each. "discard" has the IDs of backups that
-// are not complete yet, or no longer wanted. "doubted" says that damage has been found since a new
-// backup was last read whole, and "deleted_newest" names the job's last backup if a user has
-// deleted it. A backup is "absent" if its only problem is that restic has not listed it.
-// "volume" is the UUID of the volume on which a catalog of restic was written.
+// "stamp", "node", "snapshot", "excluded" and "crash_consistent". So the catalog is only a cache of
+// that, with "full", "bytes", "verified" and "problem" for each. "discard" has the IDs of backups
+// that are not complete yet, or no longer wanted; the latter are also in "given_up". A backup has
+// the time "deleted" and a "grace" while a user's deletion can be undone (deletion.h). "doubted"
+// says that damage has been found since a new backup was last read whole, and "deleted_newest"
+// names the job's last backup if a user has deleted it. A backup is "absent" if its only problem is
+// that restic has not listed it. "volume" is the UUID of the volume on which a catalog of restic
+// was written.
+//
+// On an append-only share the streams alone are stored, and the other files lie on the volume, as
+// those of restic do.
 //
 // The backups that release 0.3.0 has stored say nothing of themselves but their snapshots.
 // What returns false has put one sentence into `why`.
 #pragma once
 
+#include "base/jobs/job_policy.h"
 #include "hypervisor/manage/backup/repository.h"
-#include "hypervisor/manage/backup/retention.h"
 
 #define SERIES_CATALOG "catalog.json"
 #define SERIES_STREAM  ".backup"
 #define SERIES_TIMES   ".times"
 #define SERIES_DAMAGE  ".damaged"
+#define SERIES_LOCK    "lock"
 #define SERIES_DOUBT   "doubted"
 #define SERIES_NO_BASE "the backup that it depends on is missing"
 
@@ -56,9 +62,14 @@ bool series_list(const struct repository *repository, struct paths *ids, struct 
 // behind is completed in memory.
 bool series_open(struct series *series, struct repository *repository, const char *id, bool creates,
                  struct text *why);
+// Makes the folder of its catalog, if that is not open.
+bool series_make_folder(struct series *series, struct text *why);
 // Locks it, and reads the catalog again. Unless it `waits`, it fails if the lock is held.
 bool series_lock(struct series *series, bool waits, struct text *why);
-// Opens the series that has this backup.
+// The same as series_open, and then series_reveal.
+bool series_open_all(struct series *series, struct repository *repository, const char *id,
+                     struct text *why);
+// Opens the series that has this backup, likewise.
 bool series_find(struct series *series, struct repository *repository, const char *backup,
                  size_t *index, struct text *why);
 
@@ -69,6 +80,8 @@ struct json_object *series_newest(const struct series *series);
 // series_count if it has no such backup.
 size_t series_index_of(const struct series *series, const char *backup);
 size_t series_chain_start(const struct series *series, size_t index);
+// The index after the last backup that depends on this one.
+size_t series_chain_end(const struct series *series, size_t index);
 bool series_discards(const struct series *series, const char *backup);
 // An element for each backup, by the catalog; the caller frees them.
 struct retention_backup *series_summarize(const struct series *series);
@@ -80,10 +93,19 @@ void series_add_path(const struct series *series, const char *backup, struct tex
 bool series_list_files(const struct json_folder *folder, const char *ending, struct paths *ids,
                        struct text *why);
 
+// Before a share ceases to be append-only: stores the catalogs there again.
+bool series_return_catalogs(struct repository *repository, struct text *why);
+
 // --- series_rebuild.c ----------------------------------------------------------------------------
 
 // Enters the backups that the catalog lacks, in memory.
 bool series_complete(struct series *series, struct text *why);
+// Enters those that it discards and that the storage still has, as "discarded", in memory. Whoever
+// lists or restores backups needs them, and no such catalog is saved.
+bool series_reveal(struct series *series, struct text *why);
+// Takes these IDs out of what it discards, and enters those that the storage has, in memory. It
+// also undoes series_reveal.
+bool series_reclaim(struct series *series, const struct paths *backups, struct text *why);
 // Appends one that was announced and is complete, likewise.
 bool series_append(struct series *series, const char *backup, struct text *why);
 

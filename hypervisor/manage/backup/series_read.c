@@ -58,8 +58,7 @@ void series_record_damage(struct series *series, size_t index, const char *probl
     TEXT(ignored, 1); // the reader reports the damage in any case
     bool is_known = series->lock >= 0 && json_flag(series->catalog, "doubted");
     set_problem(series, series_at(series, index), problem);
-    if (series->folder.descriptor >= 0 ||
-        json_folder_open(&series->folder, &series->repository->folder, series->id, true, &ignored))
+    if (series_make_folder(series, &ignored))
         write_mark(series->folder.descriptor, json_text(series_at(series, index), "id"), problem);
     if (!series->repository->type->has_chains && !is_known)
         doubt_all(&series->repository->folder);

@@ -26,6 +26,8 @@ static struct json_object *make_entry(const char *id, struct json_object *about)
     json_add_text(entry, "id", id);
     json_add_number(entry, "number", json_number(about, "number"));
     json_add_number(entry, "time", time_of_id(id));
+    if (json_number(about, "stamp") != 0)
+        json_add_number(entry, "stamp", json_number(about, "stamp"));
     json_add_flag(entry, "full", about != NULL && *json_text(about, "since") == '\0');
     json_add_number(entry, "bytes", json_number(about, "bytes"));
     json_add_flag(entry, "crash_consistent",
@@ -37,18 +39,26 @@ static struct json_object *make_entry(const char *id, struct json_object *about)
     return entry;
 }
 
-bool series_append(struct series *series, const char *backup, struct text *why)
+static void strike_off(struct series *series, const char *backup)
 {
     struct json_object *discard = json_object_object_get(series->catalog, "discard");
+    struct json_object *given_up = json_object_object_get(series->catalog, "given_up");
+    for (size_t i = json_length(discard); i-- > 0;) {
+        if (strcmp(json_object_get_string(json_at(discard, i)), backup) == 0)
+            json_object_array_del_idx(discard, i, 1);
+    }
+    if (json_object_is_type(given_up, json_type_object))
+        json_object_object_del(given_up, backup);
+}
+
+bool series_append(struct series *series, const char *backup, struct text *why)
+{
     CLEANUP_JSON struct json_object *about =
         series->repository->type->describe(series, backup, why);
     if (about == NULL)
         return false;
     json_object_array_add(backups_of(series), make_entry(backup, about));
-    for (size_t i = json_length(discard); i-- > 0;) {
-        if (strcmp(json_object_get_string(json_at(discard, i)), backup) == 0)
-            json_object_array_del_idx(discard, i, 1);
-    }
+    strike_off(series, backup);
     return true;
 }
 
@@ -162,30 +172,53 @@ static bool was_continued_elsewhere(const struct series *series, const struct pa
 }
 
 // A catalog on the volume is copied and set back with the LUN. The backup that was under way at
-// that moment has been completed since, and is not this catalog's to delete (rule 108).
+// that moment has been completed since, and a deletion may have been undone (rule 108).
 static void drop_stale_discards(struct series *series, const struct paths *ids)
 {
     const char *volume = series->repository->volume_uuid;
     if (*volume == '\0')
         return;
     if (strcmp(json_text_or(series->catalog, "volume", volume), volume) != 0 ||
-        was_continued_elsewhere(series, ids))
+        was_continued_elsewhere(series, ids)) {
         json_add_array(series->catalog, "discard");
+        for (size_t i = 0; i < series_count(series); i++)
+            json_object_object_del(series_at(series, i), "deleted");
+    }
     json_add_text(series->catalog, "volume", volume);
+}
+
+// The server expires the backups of an append-only place, so one that has gone is not damaged.
+static bool is_settled(const struct series *series, struct json_object *backup,
+                       const struct paths *ids)
+{
+    return json_string(backup, "snapshot") != NULL && !json_flag(backup, "discarded") &&
+           (!series->repository->place.append_only || paths_have(ids, json_text(backup, "id")));
+}
+
+static void check_bases(const struct series *series)
+{
+    for (size_t i = 0; i < series_count(series); i++) {
+        struct json_object *backup = series_at(series, i);
+        if (json_string(backup, "since") != NULL && !is_joined(series, i))
+            json_add_text(backup, "problem", SERIES_NO_BASE);
+    }
 }
 
 bool series_complete(struct series *series, struct text *why)
 {
     CLEANUP_PATHS struct paths ids = {.count = 0};
     CLEANUP_JSON struct json_object *known = json_object_new_object();
+    CLEANUP_JSON struct json_object *deleted = json_object_new_object();
     CLEANUP_JSON struct json_object *entries = json_object_new_array();
     bool is_nameless = json_string(series->catalog, "vm") == NULL;
     if (!series->repository->type->list_backups(series, &ids, why))
         return false;
     drop_stale_discards(series, &ids);
     for (size_t i = series_count(series); i-- > 0;) {
-        if (json_string(series_at(series, i), "snapshot") != NULL)
-            json_add_flag(known, json_text(series_at(series, i), "id"), true);
+        struct json_object *backup = series_at(series, i);
+        json_add_number(deleted, json_text(backup, "id"), json_number(backup, "deleted"));
+        if (is_settled(series, backup, &ids))
+            json_add_flag(known, json_text(backup, "id"), true);
         else // it may be readable now
             json_object_array_del_idx(backups_of(series), i, 1);
     }
@@ -193,10 +226,52 @@ bool series_complete(struct series *series, struct text *why)
         if (!json_flag(known, ids.each[i]) && !series_discards(series, ids.each[i]))
             find(series, ids.each[i], is_nameless, entries);
     }
-    insert_all(series, entries);
-    for (size_t i = 0; i < series_count(series); i++) {
-        if (json_string(series_at(series, i), "since") != NULL && !is_joined(series, i))
-            json_add_text(series_at(series, i), "problem", SERIES_NO_BASE);
+    for (size_t i = 0; i < json_length(entries); i++) {
+        uint64_t time = json_number(deleted, json_text(json_at(entries, i), "id"));
+        if (time != 0)
+            json_add_number(json_at(entries, i), "deleted", time);
     }
+    insert_all(series, entries);
+    check_bases(series);
     return true;
+}
+
+// --- what is discarded ---------------------------------------------------------------------------
+
+// A stream gets its name when it is complete, but a snapshot of restic may lack bands.
+static bool is_complete(const struct series *series, const char *backup)
+{
+    return json_flag(json_object_object_get(series->catalog, "given_up"), backup) ||
+           (series->repository->type->has_chains &&
+            (series->lock >= 0 || series->folder.descriptor < 0 ||
+             !json_folder_is_locked(&series->folder, SERIES_LOCK)));
+}
+
+bool series_reveal(struct series *series, struct text *why)
+{
+    CLEANUP_PATHS struct paths ids = {.count = 0};
+    CLEANUP_JSON struct json_object *entries = json_object_new_array();
+    bool is_nameless = json_string(series->catalog, "vm") == NULL;
+    if (json_count(series->catalog, "discard") == 0)
+        return true;
+    if (!series->repository->type->list_backups(series, &ids, why))
+        return false;
+    for (size_t i = 0; i < ids.count; i++) {
+        const char *id = ids.each[i];
+        if (series_discards(series, id) && series_index_of(series, id) == series_count(series) &&
+            is_complete(series, id))
+            find(series, id, is_nameless, entries);
+    }
+    for (size_t i = 0; i < json_length(entries); i++)
+        json_add_flag(json_at(entries, i), "discarded", true);
+    insert_all(series, entries);
+    check_bases(series);
+    return true;
+}
+
+bool series_reclaim(struct series *series, const struct paths *backups, struct text *why)
+{
+    for (size_t i = 0; i < backups->count; i++)
+        strike_off(series, backups->each[i]);
+    return series_complete(series, why);
 }

@@ -1,21 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 // Backups as the streams of storage/backup.h, in the directories of their series.
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
-#include "base/memory.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/manage/backup/series.h"
-#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/operations/snapshots/backup.h"
+#include "hypervisor/operations/subcommand.h"
 #include "hypervisor/storage/restoring/backup_chain.h"
 #include "hypervisor/storage/restoring/backup_salvage.h"
 
 static bool list_backups(const struct series *series, struct paths *ids, struct text *why)
 {
-    return series_list_files(&series->folder, SERIES_STREAM, ids, why);
+    const struct json_folder *share = &series->repository->folder;
+    JSON_FOLDER(streams);
+    if (!series->repository->keeps_catalogs_apart)
+        return series_list_files(&series->folder, SERIES_STREAM, ids, why);
+    return (faccessat(share->descriptor, series->id, F_OK, 0) != 0 && errno == ENOENT) ||
+           (json_folder_open(&streams, share, series->id, false, why) &&
+            series_list_files(&streams, SERIES_STREAM, ids, why));
 }
 
 // The name of a series begins with its job's ID, so others' directories are not entered.
@@ -57,40 +65,39 @@ static struct json_object *describe(const struct series *series, const char *id,
 static const char *glance(const struct series *series, struct json_object *backup)
 {
     struct stat status;
-    if (fstatat(series->folder.descriptor, series_file(json_text(backup, "id"), SERIES_STREAM).name,
-                &status, AT_SYMLINK_NOFOLLOW) != 0)
+    TEXT(below, PATH_MAX);
+    text_add(&below, "%s/%s" SERIES_STREAM, series->id, json_text(backup, "id"));
+    if (fstatat(series->repository->folder.descriptor, below.bytes, &status, AT_SYMLINK_NOFOLLOW) !=
+        0)
         return errno == ENOENT ? "the file is missing" : NULL;
     return (uint64_t)status.st_size != json_number(backup, "bytes")
                ? "the file does not have the size that was written"
                : NULL;
 }
 
+static bool create(struct vm *vm, void *wish, const struct remarks *remarks, struct text *why)
+{
+    return backup_create(vm, wish, remarks, why) || failure_or(why, CODE_BACKUP);
+}
+
 static bool write_backup(const struct series *series, const struct backup_order *order,
                          struct text *why)
 {
-    TEXT(output, PATH_MAX + 16);
-    text_add(&output, "--output=");
-    series_add_path(series, json_text(order->about, "id"), &output);
-    const char *const first[] = {
-        "lunvm",
-        "backup",
-        order->vm_id,
-        order->snapshot,
-        output.bytes,
-        "--about",
-        json_object_to_json_string_ext(order->about, JSON_C_TO_STRING_NOSLASHESCAPE)};
-    CLEANUP_FREE const char **arguments =
-        memory_new(sizeof(first) + (2 * order->excluded->count + 4) * sizeof(*arguments));
-    const char **next = mempcpy((void *)arguments, (const void *)first, sizeof(first));
-    if (order->compresses)
-        *next++ = "--compress";
-    for (size_t i = 0; i < order->excluded->count; i++) {
-        *next++ = "--without";
-        *next++ = order->excluded->each[i];
-    }
-    *next++ = order->base != NULL ? "--since" : NULL;
-    *next = order->base;
-    return plan_child_run(arguments, why);
+    JSON_FOLDER(streams);
+    TEXT(path, PATH_MAX);
+    if (!json_folder_open(&streams, &series->repository->folder, series->id, true, why))
+        return false;
+    series_add_path(series, json_text(order->about, "id"), &path);
+    struct backup_wish wish = {
+        .snapshot = order->snapshot,
+        .since = order->base,
+        .excluded = order->excluded,
+        .about = json_object_to_json_string_ext(order->about, JSON_C_TO_STRING_NOSLASHESCAPE),
+        .compresses = order->compresses,
+        .path = path.bytes};
+    return subcommand_run(
+        &(struct subcommand){"backup", order->vm_id, order->snapshot, create, .context = &wish},
+        why);
 }
 
 // --- reading -------------------------------------------------------------------------------------
@@ -108,6 +115,15 @@ static bool is_described(const struct series *series, size_t index,
     return strcmp(input->snapshot, json_text(series_at(series, index), "snapshot")) == 0;
 }
 
+// A share that has gone gives the same errors as a file that is missing or has a bad sector.
+static bool is_outage(const struct series *series, int error)
+{
+    JSON_FOLDER(place);
+    TEXT(ignored, 1); // the reader has its own error
+    return error != 0 && ((error != ENOENT && error != EIO && error != EISDIR && error != ELOOP) ||
+                          !place_open_directory(series->repository->folder.path, &place, &ignored));
+}
+
 // Where backups are missing before it, anything may have changed.
 static bool salvage(const struct series *series, size_t index, const char *path,
                     struct backup_target *target, bool *is_damaged)
@@ -119,8 +135,14 @@ static bool salvage(const struct series *series, size_t index, const char *path,
     bool is_other = is_open && !is_described(series, index, &input);
     bool has_gap =
         is_open ? !follows(series, index, &input) : json_string(backup, "snapshot") == NULL;
+    int error = is_open ? 0 : input.stream.error;
     backup_input_close(&input);
     CLEANUP_CLOSE int file = is_other ? -1 : path_named_open(path, O_RDONLY, 0);
+    if (is_outage(series, error) || (!is_other && file < 0 && is_outage(series, errno))) {
+        text_fail(target->why, CODE_PLACE, "%s does not answer, which is no damage; try again",
+                  series->repository->folder.path);
+        return false;
+    }
     return (!has_gap || backup_target_end_backup(target, false)) &&
            backup_salvage(file, target, is_damaged);
 }
@@ -143,8 +165,9 @@ static bool read_backup(const struct series *series, size_t index, bool only_new
          section_stream_fail(&input.stream, "it is not the backup that the catalog describes")) &&
         (follows(series, index, &input) || section_stream_fail(&input.stream, SERIES_NO_BASE)) &&
         backup_input_restore(&input, target);
+    *is_damaged =
+        !is_good && backup_input_is_damaged(target) && !is_outage(series, input.stream.error);
     backup_input_close(&input);
-    *is_damaged = !is_good && backup_input_is_damaged(target);
     return is_good;
 }
 

@@ -9,9 +9,12 @@
 #include "base/host/clock.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
+#include "fs/protocol/promises/host_clocks.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/deletion.h"
 #include "hypervisor/manage/backup/job_snapshots.h"
 #include "hypervisor/manage/backup/series.h"
+#include "hypervisor/manage/backup/stamp.h"
 
 enum {
     ID_BYTES = 32,
@@ -40,15 +43,40 @@ static bool has_chains(const struct series *series)
     return series->repository->type->has_chains;
 }
 
+// A backup that a user has deleted is of no more use to the job than a damaged one.
+static struct retention_backup *summarize_wanted(const struct series *series)
+{
+    struct retention_backup *all = series_summarize(series);
+    for (size_t i = 0; i < series_count(series); i++)
+        all[i].is_damaged |= deletion_is_marked(series_at(series, i));
+    return all;
+}
+
+// An increment that has failed can stay on a share that deletes nothing. Beside it, a second one of
+// the same base would not be found to belong to the chain once the catalog is lost.
+static bool has_failed_increment(const struct series *series)
+{
+    const char *base = json_text(series_newest(series), "snapshot");
+    for (unsigned i = 0; i < json_count(series->catalog, "discard"); i++) {
+        TEXT(absence, 1); // one that cannot be read joins no chain
+        CLEANUP_JSON struct json_object *about = series->repository->type->describe(
+            series, json_object_get_string(json_element(series->catalog, "discard", i)), &absence);
+        if (about != NULL && strcmp(json_text(about, "since"), base) == 0)
+            return true;
+    }
+    return false;
+}
+
 // After damage restic gets all bands again, and stores those that a repair has taken out.
 static bool can_extend(const struct vm_backup *backup, const struct series *series)
 {
-    CLEANUP_FREE struct retention_backup *all = series_summarize(series);
+    CLEANUP_FREE struct retention_backup *all = summarize_wanted(series);
     size_t count = series_count(series);
     return !backup->wants_full && count > 0 && retention_is_good(all, count - 1) &&
-           (has_chains(series)
-                ? count - retention_chain_start(all, count - 1) < backup->job->settings.full_every
-                : !json_flag(series->catalog, "doubted"));
+           (has_chains(series) ? count - retention_chain_start(all, count - 1) <
+                                         backup->job->settings.full_every &&
+                                     !has_failed_increment(series)
+                               : !json_flag(series->catalog, "doubted"));
 }
 
 static void choose_id(uint64_t now, struct text *id)
@@ -101,6 +129,15 @@ static uint64_t next_number(const struct series *series)
     return highest + 1;
 }
 
+// The server of an append-only place cannot tell otherwise which snapshots of restic are whole.
+static void add_followed(const struct series *series, struct json_object *about)
+{
+    for (size_t i = 0; !has_chains(series) && i < series_count(series); i++) {
+        if (*json_text(series_at(series, i), "problem") == '\0')
+            json_add_text(about, "follows", json_text(series_at(series, i), "id"));
+    }
+}
+
 static bool write_backup(const struct vm_backup *backup, const struct series *series,
                          const char *id, struct text *why)
 {
@@ -121,10 +158,12 @@ static bool write_backup(const struct vm_backup *backup, const struct series *se
     json_add_text(about, "id", id);
     json_add_text(about, "series", series->id);
     json_add_number(about, "number", next_number(series));
+    json_add_number(about, "stamp", stamp_next(stamp_of(series_newest(series))));
     json_add_text(about, "snapshot", identity.bytes);
     json_add_text(about, "node", backup->job->state.node);
     json_add_flag(about, "crash_consistent", is_crash_consistent);
     add_excluded(backup, &excluded, about);
+    add_followed(series, about);
     const struct backup_order order = {.vm_id = backup->vm->id.text,
                                        .directory = backup->vm->directory,
                                        .snapshot = snapshot.bytes,
@@ -211,9 +250,17 @@ static bool check_newest_chain(const struct vm_backup *backup, struct series *se
 
 static bool expire(struct vm_backup *backup, struct series *series, struct text *why)
 {
-    CLEANUP_FREE struct retention_backup *all = series_summarize(series);
+    if (backup->repository->place.append_only)
+        return true;
+    CLEANUP_FREE struct retention_backup *all = summarize_wanted(series);
     size_t count = series_count(series);
-    size_t expired = retention_apply(all, count, &backup->job->settings.keep);
+    const struct retention_policy policy = backup_job_policy(backup->job);
+    const struct clock_facts *clocks =
+        host_clocks_read(backup->clocks, backup->job->record.folder.path);
+    retention_apply(all, count, &policy, clocks);
+    size_t expired = deletion_spare(&backup->job->settings, all, count, clocks);
+    layout_string_set(&backup->result->retention_hold,
+                      retention_find_hold(all, count, &policy, clocks));
     if (expired > 0 && (has_chains(series) || backup->made == NULL) &&
         !check_newest_chain(backup, series, all, why))
         return false;
@@ -299,6 +346,9 @@ static bool open_series(struct vm_backup *backup, struct series *series, struct 
     uint64_t expected = own != NULL ? own->number : 1, number = expected;
     if (!find_series(backup, series, &number, why))
         return false;
+    backup->lost_count += own != NULL && number == expected && *own->newest != '\0' &&
+                          series_count(series) == 0 &&
+                          json_string(series->catalog, "deleted_newest") == NULL;
     backup->has_found_strangers |= number != expected;
     note_series(backup, series, number);
     describe_vm(backup, series->catalog);
@@ -332,8 +382,7 @@ static bool check_still_good(struct series *series, struct text *why)
     return false;
 }
 
-// A failure here must not fail the run. That would be repeated every few minutes, and its backups
-// would soon displace all older ones.
+// A failure here must not fail the run. That would be repeated every few minutes.
 static void clean_up(const struct vm_backup *backup, struct series *series)
 {
     TEXT(kept, JOB_SNAPSHOT_BYTES);
@@ -358,8 +407,8 @@ static bool attempt(struct vm_backup *backup, struct text *why)
     return is_done;
 }
 
-// A command fails if its VM is renamed or moved while it reads. restic fails once for a stale
-// lock, and once after a repair has taken data of the parent out.
+// A command fails if its VM is renamed or moved while it reads. restic fails once
+// after a repair has taken data of the parent out.
 bool vm_backup_make(struct vm_backup *backup, struct text *why)
 {
     if (!selection_locate(backup->vm, why))

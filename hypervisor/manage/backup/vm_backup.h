@@ -12,6 +12,7 @@
 
 #include "hypervisor/manage/backup/selection.h"
 
+struct host_clocks;
 struct repository;
 struct stop_request;
 
@@ -22,6 +23,7 @@ struct vm_backup {
     struct job_vm *result; // the VM in the job's state
     bool wants_full;
     struct stop_request *stop;
+    struct host_clocks *clocks;
     struct json_object *made; // the new entry of the catalog, or NULL; the caller's
     struct text *leftover;    // gets why a file or a snapshot was not deleted, which is no failure
     size_t lost_count;        // of older backups whose damage the catalog did not know

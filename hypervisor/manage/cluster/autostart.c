@@ -27,6 +27,8 @@
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/status/run_record.h"
 
+#define PACEMAKER "an answer of Pacemaker"
+
 enum {
     // Of the timeout: how long the order is kept for a host or a volume that shows no sign of life.
     PATIENCE_DIVISOR = 3,
@@ -68,9 +70,9 @@ static bool add_vm(struct autostart_list *list, const char *directory, struct te
 {
     static struct vm vm;
     struct vm_labels labels;
-    TEXT(ignored, 1); // it has been deleted since the search
-    if (!vm_find(&vm, directory, &ignored))
-        return true;
+    if (!vm_find(&vm, directory,
+                 why)) // it was deleted since the search, or is a link that is refused
+        return why->code == CODE_NO_FILE || why->code == CODE_ACCESS;
     if (!vm_labels_read(&vm, &labels, why))
         return is_of_user(directory);
     if (!labels.autostart.is_on || labels.is_template || is_of_user(directory))
@@ -250,9 +252,9 @@ static const char *find_excuse(const struct autostart_vm *entry, bool *restores)
     char host[HOST_NAME_MAX + 1];
     TEXT(problem, WHY_BYTES);
     bool is_found = vm_find(&vm, entry->directory, &problem);
-    if (is_found && !vm_labels_read(&vm, &labels, &problem)) {
+    if (is_found ? !vm_labels_read(&vm, &labels, &problem) : problem.code != CODE_NO_FILE) {
         vm_log("%s", problem.bytes);
-        return "its labels cannot be read";
+        return is_found ? "its labels cannot be read" : "its directory cannot be read";
     }
     if (!is_found || !labels.autostart.is_on)
         return "it was moved or changed meanwhile";
@@ -264,8 +266,9 @@ static const char *find_excuse(const struct autostart_vm *entry, bool *restores)
                                         : NULL;
 }
 
-// It is noted afterwards, so that a process that is killed meanwhile skips no VM.
-static void start(struct autostart *autostart, const struct autostart_vm *entry)
+// It is noted afterwards, so that a process that is killed meanwhile skips no VM. Returns what it
+// waits for if it has to be tried again, or else NULL.
+static const char *start(struct autostart *autostart, const struct autostart_vm *entry)
 {
     const char *directory = entry->directory, *id = entry->setting.vm;
     struct start_order order = {.directory = directory};
@@ -279,6 +282,10 @@ static void start(struct autostart *autostart, const struct autostart_vm *entry)
         autostart->delayed_until_ms =
             MAX(autostart->delayed_until_ms, now_ms() + entry->setting.delay_ms);
         autostart->delaying_order = entry->setting.order;
+    } else if (why.code == CODE_PACEMAKER_REFUSED && now_ms() < autostart->until_ms) {
+        return PACEMAKER;
+    } else if (why.code == CODE_SITE_UNCONFIRMED && now_ms() < autostart->until_ms) {
+        return "an answer of the other site";
     } else {
         vm_log("%s: not started: %s", directory, why.bytes);
         vm_event(directory, id, EVENT_ERROR, "vm.start", "was not started at its host's boot: %s",
@@ -286,6 +293,7 @@ static void start(struct autostart *autostart, const struct autostart_vm *entry)
         autostart->has_failed = true;
     }
     note(autostart, "vms", id);
+    return NULL;
 }
 
 // Whether it may start now. Otherwise it holds up those that follow.
@@ -316,11 +324,14 @@ bool autostart_step(struct autostart *autostart)
             return false;
         if (!entry->is_protected && !has_its_turn(autostart, entry))
             return true;
-        if (now_ms() >= autostart->until_ms || !lacks_volume(entry->directory)) {
-            start(autostart, entry);
+        const char *awaited = now_ms() >= autostart->until_ms || !lacks_volume(entry->directory)
+                                  ? start(autostart, entry)
+                                  : "the volume of a disk";
+        if (awaited == NULL)
             continue;
-        }
-        log_wait(autostart, entry, "the volume of a disk");
+        log_wait(autostart, entry, awaited);
+        if (strcmp(awaited, PACEMAKER) == 0)
+            return true;
         is_complete = false;
         if (now_ms() < autostart->patient_until_ms)
             return true;

@@ -16,7 +16,6 @@
 #include "hypervisor/link/link.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/host_report.h"
-#include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/stale_claims.h"
 #include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
@@ -205,16 +204,6 @@ static struct json_object *start(struct json_object *request, const char *what)
     return result;
 }
 
-static struct json_object *take_step(struct json_object *request, const char *step)
-{
-    const char *argument = json_text_or(request, "argument", NULL);
-    struct json_object *result = json_object_new_object();
-    TEXT(why, WHY_BYTES);
-    if (!host_step_run(step, argument != NULL ? argument : "", &why))
-        host_request_add_error(result, &why);
-    return result;
-}
-
 struct order {
     const char *text;
     host_request_answerer *answer_other;
@@ -236,8 +225,6 @@ static struct json_object *work(const void *context)
     }
     if (what != NULL && record_answer_exists(what))
         return record_answer(request);
-    if (what != NULL && host_step_exists(what))
-        return take_step(request, what);
     bool starts = what != NULL && (strcmp(what, "start") == 0 || strcmp(what, "restore") == 0 ||
                                    strcmp(what, "revert") == 0);
     return starts ? start(request, what) : order->answer_other(request);

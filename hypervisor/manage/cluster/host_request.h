@@ -41,7 +41,7 @@ struct json_object *host_request_record(const char *host, struct json_object *re
 // with a sentence in `why`.
 bool host_request_start(const char *host, const struct start_order *order,
                         const struct remarks *remarks, struct text *why);
-// host_step_run on that host. False with a sentence in `why`.
+// A step of host_steps.h on that host. False with a sentence in `why`.
 bool host_request_step(const char *host, const char *step, const char *argument, struct text *why);
 // stale_claims_release on that host, if it can be reached.
 void host_request_release(const char *host, const char *directory);

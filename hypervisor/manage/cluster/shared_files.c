@@ -19,16 +19,10 @@
 
 enum { MARK_MODE = 0644 };
 
-static int by_name(const void *one, const void *other)
-{
-    return strcmp(*(char *const *)one, *(char *const *)other);
-}
-
 void shared_volumes(struct paths *volumes)
 {
     mount_type_list_volumes(volumes);
-    if (volumes->count > 1)
-        qsort((void *)volumes->each, volumes->count, sizeof(volumes->each[0]), by_name);
+    paths_sort(volumes);
 }
 
 static bool has_volume(const struct paths *volumes, struct text *why)

@@ -23,14 +23,18 @@ struct question {
     const char *command;
 };
 
+struct json_object *vm_state_query(const struct vm *vm, const char *command)
+{
+    struct json_object *answer = NULL;
+    TEXT(ignored, 1); // the caller says that it does not answer, or asks again
+    int socket = vm_connect(vm, "control", &ignored);
+    return socket >= 0 && control_call(socket, command, NULL, &answer, &ignored) ? answer : NULL;
+}
+
 static struct json_object *ask(const void *context)
 {
     const struct question *question = context;
-    struct json_object *answer = NULL;
-    TEXT(ignored, 1); // the listing says that it does not answer
-    int socket = vm_connect(question->vm, "control", &ignored);
-    return socket >= 0 && control_call(socket, question->command, NULL, &answer, &ignored) ? answer
-                                                                                           : NULL;
+    return vm_state_query(question->vm, question->command);
 }
 
 // The VM's host knows the last status of a supervisor that is busy.

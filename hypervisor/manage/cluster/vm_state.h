@@ -21,3 +21,5 @@ struct json_object *vm_state_ask(struct json_object *survey, const struct vm *vm
                                  const char *command);
 // Asks the supervisor of a VM whose engine can emulate.
 bool vm_state_is_emulated(const struct vm *vm);
+// The answer of the VM's supervisor on any host, which is the caller's, or NULL. It may hang.
+struct json_object *vm_state_query(const struct vm *vm, const char *command);

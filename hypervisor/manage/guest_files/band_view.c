@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // The view of a backup in restic. The manifest tells a hole from a band that cannot be read.
-#include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -19,10 +18,9 @@ struct band_view {
     bool is_damaged;
 };
 
-// The question costs a start of restic, and a guest's kernel tries a bad block many times.
 static void record_failure(struct band_view *bands, const struct text *why)
 {
-    if (bands->is_damaged || !restic_reader_has_found_damage(&bands->reader))
+    if (bands->is_damaged || !bands->reader.has_found_damage)
         return;
     bands->is_damaged = true;
     series_record_damage(bands->series, bands->index, why->bytes);
@@ -56,15 +54,9 @@ static size_t read_band(struct backup_view *self, size_t index, uint64_t offset,
         memset(bytes, 0, length);
         return length;
     }
-    length = restic_reader_read(reader, file, offset, bytes, length);
-    if (length > 0)
-        return length;
-    reader->has_missed = true;
-    text_fail(why, CODE_STREAM, "restic cannot read %s at byte %" PRIu64 " from %s", file->name,
-              offset, reader->restic->address);
-    restic_add_errors(&reader->mount.server, why);
+    length = restic_reader_read(reader, file, offset, bytes, length, why);
     record_failure(bands, why);
-    return 0;
+    return length;
 }
 
 struct backup_view *band_view_open(struct series *series, size_t index, struct text *why)

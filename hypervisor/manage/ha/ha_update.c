@@ -29,7 +29,7 @@ bool ha_update_yields(const struct cib *cib)
 }
 
 // `copy` may be NULL.
-static bool update(struct cib *copy, ha_change *change, void *context, bool yields_to_fence,
+static bool update(struct cib *copy, ha_edit *change, void *context, bool yields_to_fence,
                    struct text *why)
 {
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
@@ -63,12 +63,12 @@ static bool update(struct cib *copy, ha_change *change, void *context, bool yiel
     }
 }
 
-bool ha_update(ha_change *change, void *context, struct text *why)
+bool ha_update(ha_edit *change, void *context, struct text *why)
 {
     return update(NULL, change, context, false, why);
 }
 
-bool ha_update_unless_fencing(struct cib *copy, ha_change *change, void *context, struct text *why)
+bool ha_update_unless_fencing(struct cib *copy, ha_edit *change, void *context, struct text *why)
 {
     return update(copy, change, context, true, why);
 }

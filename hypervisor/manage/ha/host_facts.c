@@ -240,12 +240,13 @@ struct json_object *host_facts_record(struct cib *copy, struct json_object *chec
 {
     static struct nodes nodes;
     struct facts facts = {.before = checked};
-    TEXT(ignored, 1); // the caller is told that nothing was recorded
-    if (!nodes_read(&nodes, &ignored))
-        return NULL;
+    TEXT(why, WHY_BYTES);
+    if (!nodes_read(&nodes, &why))
+        return json_object_new_string(why.bytes);
     facts.host = nodes.each[nodes.own].name;
-    if (ha_update_unless_fencing(copy, record, &facts, &ignored) && facts.is_recorded)
+    bool is_done = ha_update_unless_fencing(copy, record, &facts, &why);
+    if (is_done && facts.is_recorded)
         return facts.checked;
     json_object_put(facts.checked);
-    return NULL;
+    return is_done ? NULL : json_object_new_string(why.bytes);
 }

@@ -7,6 +7,7 @@ struct cib;
 struct json_object;
 
 // Reads the volumes, so it may hang. Protected VMs that are members of `checked`, which may be
-// NULL, are not looked at again, unless they have come here. Returns the new such object, or NULL
-// after a failure. `copy` is as for ha_update_unless_fencing.
+// NULL, are not looked at again, unless they have come here. Returns the new such object, a
+// string with the cause of a failure, or NULL while Pacemaker is busy. `copy` is as for
+// ha_update_unless_fencing.
 struct json_object *host_facts_record(struct cib *copy, struct json_object *checked);

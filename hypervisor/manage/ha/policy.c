@@ -8,6 +8,7 @@
 #include "base/cli/value.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/placement/model.h"
 #include "hypervisor/vm/status/run_record.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, DAY = 24 * 60 * MINUTE, CHOICES = 3 };
@@ -99,4 +100,35 @@ void policy_format(enum policy_name name, uint64_t value, struct text *text)
         text_add(text, "%" PRIu64 "%s", value, policy->is_count ? "" : "ms");
     else
         text_add(text, "%" PRIu64 "s", value / SECOND);
+}
+
+bool policy_is_default(enum policy_name name, const char *text, struct text *plain)
+{
+    uint64_t value, fallback;
+    TEXT(ignored, 1); // the agent reports an invalid value
+    if (!policy_parse(name, text, &value, &ignored)) {
+        text_add(plain, "%s", text);
+        return false;
+    }
+    policy_format(name, value, plain);
+    return policy_parse(name, NULL, &fallback, &ignored) && value == fallback;
+}
+
+const char *const ha_rule_names[HA_RULE_KINDS] = {
+    [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
+
+static const char *const priority_names[] = {"lowest",  "low",    "normal", "high",
+                                             "highest", "medium", NULL};
+static const char *const priority_numbers[] = {"-200", "-100", "0", "100", "200", "0", NULL};
+
+const char *priority_number(const char *text)
+{
+    int index = text != NULL ? policy_find_word(text, priority_names) : -1;
+    return index >= 0 ? priority_numbers[index] : text;
+}
+
+const char *priority_name(const char *text)
+{
+    int index = policy_find_word(text != NULL ? priority_number(text) : "0", priority_numbers);
+    return index >= 0 ? priority_names[index] : text;
 }

@@ -34,5 +34,16 @@ const char *policy_default(enum policy_name name);
 bool policy_parse(enum policy_name name, const char *text, uint64_t *value, struct text *why);
 // The plain spelling of a parsed value.
 void policy_format(enum policy_name name, uint64_t value, struct text *text);
+// `plain` gets that spelling of `text`, or `text` itself if it is invalid.
+bool policy_is_default(enum policy_name name, const char *text, struct text *plain);
+
+// By enum model_rule_kind.
+enum { HA_RULE_KINDS = 3 };
+extern const char *const ha_rule_names[HA_RULE_KINDS];
+// A restart priority by its name, and as Pacemaker's number. Each takes either, and returns any
+// other text as it is. NULL is the default.
+const char *priority_name(const char *text);
+const char *priority_number(const char *text);
+
 // The index of `text` among `words`, which end with NULL, ignoring blanks and letter case; or -1.
 int policy_find_word(const char *text, const char *const *words);

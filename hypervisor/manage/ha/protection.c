@@ -60,12 +60,16 @@ bool protection_open(struct protection *protection, const struct vm *vm, struct 
         run_record_set_protected(vm, protection->resource != NULL);
         return true;
     }
-    if (!run_record_is_protected(vm))
+    // The mark is written at best effort, so only Pacemaker can tell that a VM is not protected.
+    bool is_marked = run_record_is_protected(vm);
+    if (!is_marked && (problem.code == CODE_NO_PACEMAKER || geteuid() != 0))
         return true;
     text_fail(why, problem.code,
-              "%s is protected by high availability, but %s; nothing was changed%s", vm->name,
-              problem.bytes,
-              geteuid() == 0 ? ". Use another host, or --no-ha if Pacemaker runs on none" : "");
+              "%s %s protected by high availability, but %s; nothing was changed%s", vm->name,
+              is_marked ? "is" : "may be", problem.bytes,
+              geteuid() != 0 ? ""
+              : is_marked    ? ". Use another host, or --no-ha if Pacemaker runs on none"
+                             : ". Use another host, or --no-ha if it is not protected");
     return false;
 }
 
@@ -160,9 +164,8 @@ bool protection_drop(const struct vm *vm, struct text *why)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     TEXT(record, NAME_BYTES);
-    TEXT(ignored, 1); // Pacemaker does not run here
-    if (!cib_read(&protection.cib, &ignored))
-        return true;
+    if (!cib_read_if_running(&protection.cib, why) || protection.cib.root == NULL)
+        return why->length == 0;
     protection.resource = resource_owner_find(&protection.cib, vm);
     lift_exclusion(&protection.cib, vm, vm->directory, &record);
     return protection_remove(&protection, why);

@@ -20,7 +20,7 @@ struct protection {
 
 // All that return false put a sentence into `why`.
 
-// Fails only for a protected VM when Pacemaker cannot be asked.
+// Fails if Pacemaker runs here and does not answer, and for a protected VM also if it does not run.
 bool protection_open(struct protection *protection, const struct vm *vm, struct text *why);
 // The same for one that is open, but may be out of date.
 bool protection_reopen(struct protection *protection, const struct vm *vm, struct text *why);

@@ -20,7 +20,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
-#include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
 #include "hypervisor/manage/ha/host_facts.h"
@@ -55,7 +54,7 @@ struct watcher {
     struct cib cib;               // as last read; each child gets it by its fork
     uint64_t read_ms, behind_ms;  // how long that took; since when it is outdated, or 0
     char last_stamp[STAMP_BYTES]; // of the previous round
-    struct vm_log_once failure;
+    struct vm_log_once failure, facts_failure;
     struct background facts;
     struct json_object *checked;  // host_facts_record
     struct json_object *warnings; // by kind and directory; with "since_ms" until they are posted
@@ -108,15 +107,6 @@ static const char *find_coordinator(const struct cib *cib, bool *is_own)
     return own != NULL && cib_node_is_up(cib, own) ? xml_get(node, "uname") : "";
 }
 
-// Only this release records a host's pool there.
-static bool are_all_upgraded(const struct cib *cib)
-{
-    const struct xml *node = cib->nodes->first;
-    while (node != NULL && resources_get_number(node, RESOURCE_POOL) != 0)
-        node = node->next;
-    return node == NULL;
-}
-
 static void report(struct cib *cib, void *context)
 {
     struct json_object *result = context;
@@ -125,9 +115,6 @@ static void report(struct cib *cib, void *context)
     json_add_text(result, "follows", coordinates || cib_awaits_fence(cib) ? "" : coordinator);
     json_add_flag(result, "enabled", resources_are_enabled(cib));
     json_add_flag(result, "planned", resources_are_planned(cib));
-    json_add_flag(result, "converts",
-                  coordinates && resources_are_enabled(cib) && !resources_are_planned(cib) &&
-                      are_all_upgraded(cib));
     json_object_object_add(result, "warnings", coordinates ? ha_warnings_find(cib) : NULL);
 }
 
@@ -162,8 +149,6 @@ static struct json_object *renew(const void *context)
     }
     if (json_flag(result, "enabled"))
         check_coordinator(json_text(result, "follows"), result);
-    if (json_flag(result, "converts") && !watcher->is_stand_in)
-        command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &why);
     return result;
 }
 
@@ -260,10 +245,15 @@ static void end_facts(struct watcher *watcher)
 {
     struct json_object *checked = background_end(&watcher->facts, 0);
     watcher->is_recording = false;
-    if (checked == NULL) {
+    if (!json_object_is_type(checked, json_type_object)) {
+        if (checked != NULL)
+            vm_log_once(&watcher->facts_failure, "cannot record this host for the restart plan: %s",
+                        json_object_get_string(checked));
+        json_object_put(checked);
         watcher->facts_stamp[0] = '\0';
         return;
     }
+    watcher->facts_failure = (struct vm_log_once){0};
     json_object_put(watcher->checked);
     watcher->checked = checked;
 }

@@ -17,6 +17,7 @@
 #include "fs/protocol/annex/annex.h"
 #include "fs/protocol/annex/annex_holders.h"
 #include "fs/protocol/persistent_id.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/manage/health/checks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -190,9 +191,11 @@ void check_annexes(struct json_object *report, const char *host)
     TEXT(why, SENTENCE_BYTES);
     search = (struct search){.report = report};
     mount_type_list_volumes(&search.volumes);
-    for (size_t i = 0; i < search.volumes.count; i++)
-        annex_list_on(search.volumes.each[i], &annexes);
-    if (vm_names_list(NULL, &directories, &why)) {
+    for (size_t i = 0; i < search.volumes.count; i++) {
+        if ((errno = -annex_list_on(search.volumes.each[i], &annexes)) != 0 && why.length == 0)
+            failure_of_errno(&why, search.volumes.each[i]);
+    }
+    if (why.length == 0 && vm_names_list(NULL, &directories, &why)) {
         for (size_t i = 0; i < directories.count; i++) {
             check_disks(&search, directories.each[i]);
             check_snapshots(&search, directories.each[i]);

@@ -161,8 +161,8 @@ void judge_metrics(struct json_object *report, const char *host, struct json_obj
 
 void check_metrics(struct json_object *report, const char *host)
 {
-    CLEANUP_JSON struct json_object *metrics =
-        facts_ask(report, host, "its volumes", CHILD_ARGUMENTS("lunfs", "metrics", "--json"));
+    CLEANUP_JSON struct json_object *metrics = facts_ask(
+        report, host, "its volumes", CHILD_ARGUMENTS("lunfs", "metrics", "--json", "--no-renewal"));
     judge_metrics(report, host, metrics);
 }
 

@@ -10,6 +10,10 @@
 #include "base/text.h"
 #include "fs/protocol/promises/abilities.h"
 #include "fs/protocol/promises/promise.h"
+#include "hypervisor/manage/alerts/state/outbox.h"
+#include "hypervisor/manage/alerts/state/settings.h"
+#include "hypervisor/manage/alerts/state/survey.h"
+#include "hypervisor/manage/backup/job_list.h"
 #include "hypervisor/manage/health/checks.h"
 #include "hypervisor/store/store.h"
 
@@ -38,6 +42,17 @@ static void check_attended(struct json_object *report, const char *ability, cons
     if (!promise_is_kept(ability, volume, &warning))
         report_add(report, &(struct condition){.kind = KIND_JOB_UNATTENDED, .source = source}, "%s",
                    warning.bytes);
+}
+
+// `what` and `name` say whose they are.
+static void judge_hold(struct json_object *report, struct condition about, struct json_object *row,
+                       const char *what, const char *name)
+{
+    about.kind = KIND_RETENTION_HELD;
+    about.detail = json_text(row, "retention_hold");
+    about.remedy = "Check the hosts' clocks. Once they are right, later runs delete again.";
+    if (*about.detail != '\0')
+        report_add(report, &about, "old %s %s are not deleted", what, name);
 }
 
 // --- snapshots and replicas ----------------------------------------------------------------------
@@ -71,6 +86,7 @@ void judge_schedules(struct json_object *report, struct json_object *rows,
             report_add(report, &about,
                        "the schedule %s of %s takes no snapshots; see `lunfs schedule list`",
                        json_text(row, "name"), about.directory);
+        judge_hold(report, about, row, "snapshots of", about.directory);
     }
 }
 
@@ -101,8 +117,15 @@ void judge_replicas(struct json_object *report, struct json_object *rows,
                 report, &about,
                 "the replica of %s is older than two intervals; see `lunfs replicate status`",
                 about.directory);
+        judge_hold(report, about, row, "states of the replica", about.directory);
         if (!is_sent(row))
             continue;
+        about.kind = KIND_REPLICA_UNCONFIRMED;
+        if (json_flag(row, "unconfirmed"))
+            report_add(report, &about,
+                       "%s may have failed over, and cannot start until the other site denies "
+                       "that; see `lunfs replicate check`",
+                       about.directory);
         about.kind = KIND_REPLICA_FAILED;
         about.detail = json_text(row, "error");
         if (*about.detail != '\0')
@@ -171,6 +194,14 @@ static void judge_backup(struct json_object *report, struct json_object *job,
                               .detail = error};
     if (is_missing)
         return; // its job fails, and says so
+    if (success != 0 && json_object_object_get(member, "good_backups") != NULL &&
+        json_number(member, "good_backups") == 0) {
+        struct condition gone = about;
+        gone.kind = KIND_VM_BACKUPS_GONE;
+        report_add(report, &gone, "the place %s has no good backup of %s by the job %s any more",
+                   json_text(job, "place"), about.directory, name);
+        success = 0;
+    }
     if (*error != '\0')
         report_add(report, &about, "the last backup of %s by the job %s has failed",
                    about.directory, name);
@@ -207,6 +238,7 @@ void judge_backups(struct json_object *report, struct json_object *jobs, uint64_
                                            .source = BACKUPS,
                                            .detail = json_text(job, "settings_error")},
                        "the backup job %s has not stored the cluster's settings", name);
+        judge_hold(report, (struct condition){.source = BACKUPS}, job, "backups of the job", name);
         if (has_state(job, "overdue"))
             report_add(report, &(struct condition){.kind = KIND_BACKUP_OVERDUE, .source = BACKUPS},
                        "the backup job %s is overdue: no host has run it", name);
@@ -218,11 +250,13 @@ void judge_backups(struct json_object *report, struct json_object *jobs, uint64_
 
 void check_backups(struct json_object *report, const char *host)
 {
-    CLEANUP_JSON struct json_object *jobs = facts_ask(
-        report, host, "the backups", CHILD_ARGUMENTS("lunvm", "backup-job", "list", "--json"));
+    TEXT(why, STORE_WHY_BYTES);
+    CLEANUP_JSON struct json_object *jobs = backup_jobs_describe(NULL, &why);
     bool has_work = false;
-    if (jobs == NULL)
+    if (jobs == NULL) {
+        report_add_unchecked(report, host, "the backups", why.bytes);
         return;
+    }
     json_object_object_add(report, "backup_list", json_object_get(jobs));
     judge_backups(report, jobs, clock_now_s(CLOCK_REALTIME));
     check_marks(report, host, jobs);
@@ -234,29 +268,32 @@ void check_backups(struct json_object *report, const char *host)
 
 // --- alerts and settings -------------------------------------------------------------------------
 
-void judge_alerts(struct json_object *report, struct json_object *list)
+void check_alerts(struct json_object *report, const char *host)
 {
+    static struct survey survey;
+    TEXT(why, STORE_WHY_BYTES);
+    CLEANUP_JSON struct json_object *settings = settings_read(&why);
+    if (settings == NULL) {
+        report_add_unchecked(report, host, "the delivery of alerts", why.bytes);
+        return;
+    }
     struct condition about = {.kind = KIND_ALERTS_UNDELIVERED,
                               .source = report_add_source(report, ALERTS)};
-    if (json_count(list, "destinations") > 0 && json_string(list, "sender") == NULL)
+    if (json_count(settings, "destinations") == 0)
+        return;
+    CLEANUP_JSON struct json_object *ledger = outbox_read_ledger(settings);
+    survey_init(&survey);
+    if (survey_find_sender(&survey, settings) == NODES_MAX)
         report_add(report, &about,
                    "no host sends alerts; run `systemctl enable --now lunvm-listen` on each");
-    for (unsigned i = 0; i < json_count(list, "destinations"); i++) {
-        struct json_object *destination = json_element(list, "destinations", i);
-        about.detail = json_string(destination, "error");
+    survey_deinit(&survey);
+    for (unsigned i = 0; i < json_count(settings, "destinations"); i++) {
+        struct json_object *destination = json_element(settings, "destinations", i);
+        about.detail = outbox_error(ledger_outbox(ledger, destination));
         if (about.detail != NULL)
             report_add(report, &about, "alerts do not reach %s; see `lunvm alert list`",
                        json_text(destination, "name"));
     }
-}
-
-void check_alerts(struct json_object *report, const char *host)
-{
-    CLEANUP_JSON struct json_object *list =
-        facts_ask(report, host, "the delivery of alerts",
-                  CHILD_ARGUMENTS("lunvm", "alert", "list", "--json"));
-    if (list != NULL)
-        judge_alerts(report, list);
 }
 
 void check_store(struct json_object *report, const char *host)

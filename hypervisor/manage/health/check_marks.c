@@ -9,6 +9,7 @@
 #include "hypervisor/manage/backup/backup_mark.h"
 #include "hypervisor/manage/health/checks.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/vm_glance.h"
 
 #define SOURCE "backups of %s"
 
@@ -71,6 +72,7 @@ void check_marks(struct json_object *report, const char *host, struct json_objec
     CLEANUP_JSON struct json_object *index = index_jobs(jobs);
     CLEANUP_PATHS struct paths directories = {.count = 0};
     CLEANUP_PATHS struct paths volumes = {.count = 0};
+    VM_GLANCE(glance);
     TEXT(why, SENTENCE_BYTES);
     mount_type_list_volumes(&volumes);
     vm_names_list(NULL, &directories, &why);
@@ -80,7 +82,7 @@ void check_marks(struct json_object *report, const char *host, struct json_objec
         TEXT(source, SENTENCE_BYTES);
         TEXT(problem, SENTENCE_BYTES);
         text_add(&source, SOURCE, paths_find_holder(&volumes, directory) ?: directory);
-        if (backup_mark_read(directory, &mark, &problem))
+        if (backup_mark_read(directory, &glance, &mark, &problem))
             judge_mark(report, source.bytes, directory, &mark,
                        json_object_object_get(index, mark.vm_id));
         else if (why.length == 0 && (access(directory, F_OK) == 0 || errno != ENOENT))

@@ -4,8 +4,7 @@
 // (parts.h).
 //
 // A check_ function gets the facts, and its judge_ function, which does no I/O, draws the
-// conclusions. Facts of lunfs, and those that need a helper's libraries, are what a released
-// subcommand prints with --json.
+// conclusions. Facts of lunfs are what a released subcommand prints with --json.
 #pragma once
 
 #include <stdbool.h>
@@ -66,7 +65,6 @@ void judge_schedules(struct json_object *report, struct json_object *rows,
 void judge_replicas(struct json_object *report, struct json_object *rows,
                     const struct paths *volumes, uint64_t now);
 void judge_backups(struct json_object *report, struct json_object *jobs, uint64_t now);
-void judge_alerts(struct json_object *report, struct json_object *list);
 
 // --- check_marks.c -------------------------------------------------------------------------------
 
@@ -75,7 +73,7 @@ void check_marks(struct json_object *report, const char *host, struct json_objec
 
 // --- facts.c -------------------------------------------------------------------------------------
 
-// What `lunfs` or `lunvm`, the first of `arguments`, prints; the caller's. After a failure it is
+// What `lunfs`, the first of `arguments`, prints; the caller's. After a failure it is
 // NULL, and the report says that `subject` is unchecked.
 struct json_object *facts_ask(struct json_object *report, const char *host, const char *subject,
                               const char *const *arguments);

@@ -139,7 +139,8 @@ struct json_object *health_answer(struct json_object *request)
 {
     static struct nodes nodes;
     const struct health_wish wish = {MIN(json_number(request, "age_ms"), HEALTH_STALE_MS),
-                                     MIN(json_number(request, "wait_ms"), WAIT_MS_MAX)};
+                                     MIN(json_number(request, "wait_ms"), WAIT_MS_MAX),
+                                     .searches = false};
     if (strcmp(json_text(request, "what"), "health") != 0)
         return NULL;
     host_records_nodes(&nodes);
@@ -167,6 +168,15 @@ static struct json_object *ask_host(const void *context)
     return answer;
 }
 
+// host_records_nodes has then taken this host for the only one.
+static void check_corosync(struct json_object *report, const char *host)
+{
+    static struct nodes nodes;
+    TEXT(why, WHY_BYTES);
+    if (!nodes_read_if_running(&nodes, &why))
+        report_add_unchecked(report, host, "the other hosts", why.bytes);
+}
+
 struct json_object *health_gather(const struct health_wish *wish)
 {
     static struct nodes nodes;
@@ -180,6 +190,8 @@ struct json_object *health_gather(const struct health_wish *wish)
             background_begin(&jobs[i], ask_host, &(struct question){hosts[i].name, wish});
     }
     struct json_object *report = parts_collect(nodes.each[nodes.own].name, true, wish);
+    if (nodes.count == 1)
+        check_corosync(report, nodes.each[0].name);
     json_add_text(report, "host", nodes.each[nodes.own].name);
     for (unsigned i = 0; i < nodes.count; i++) {
         if (hosts[i].is_online)

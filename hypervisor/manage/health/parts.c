@@ -22,7 +22,7 @@
 enum {
     REST_FACTOR = 10,
     REST_MS_MAX = 60000,
-    EXTRA_REST_MS_MAX = 3600000,
+    SEARCH_REST_MS_MAX = 3600000,
     NOTE_MS_MAX = 600000,
     LOOK_EVERY_MS = 40,
     START_EVERY_MS = 1000, // a run that had begun too early may have been in the way
@@ -42,11 +42,11 @@ static const struct part parts[] = {
     {"alerts", "the delivery of alerts", check_alerts, .is_of_cluster = true,
      .reach = PART_SETTINGS},
     {"owners", "the owners of disks", check_owners, .is_of_cluster = true,
-     .reach = PART_ALL_VOLUMES, .rest_factor = 200, .is_extra = true},
+     .reach = PART_ALL_VOLUMES, .rest_factor = 200, .is_search = true},
     {"annexes", "disks on other volumes", check_annexes, .is_of_cluster = true,
-     .reach = PART_ALL_VOLUMES, .rest_factor = 200, .is_extra = true, .has_lasting_notes = true},
+     .reach = PART_ALL_VOLUMES, .rest_factor = 200, .is_search = true, .has_lasting_notes = true},
     {"files", "the files", check_files, .is_of_cluster = true, .reach = PART_ALL_VOLUMES,
-     .rest_factor = 200, .is_extra = true, .has_lasting_notes = true},
+     .rest_factor = 200, .is_search = true, .has_lasting_notes = true},
 };
 enum { PARTS = sizeof(parts) / sizeof(parts[0]) };
 
@@ -56,29 +56,45 @@ enum { PARTS = sizeof(parts) / sizeof(parts[0]) };
 uint64_t part_lifetime_ms(const struct part *part, struct json_object *result, uint64_t wish_ms)
 {
     uint64_t rest_ms = MIN(MAX(part->rest_factor, REST_FACTOR) * json_number(result, "took_ms"),
-                           part->is_extra ? EXTRA_REST_MS_MAX
-                           : wish_ms > 0  ? REST_MS_MAX
-                                          : 0);
+                           part->is_search ? SEARCH_REST_MS_MAX : REST_MS_MAX);
+    if (wish_ms == 0)
+        return 0;
     for (unsigned i = 0; i < json_count(result, "conditions"); i++) {
         struct json_object *condition = json_element(result, "conditions", i);
         if (condition_level(condition) != LEVEL_NOTE)
             return wish_ms;
         if (!condition_is(condition, KIND_UNCHECKED)) // a walk that was too long stays so
-            rest_ms = part->has_lasting_notes && wish_ms > 0 ? MIN(rest_ms, NOTE_MS_MAX) : 0;
+            rest_ms = part->has_lasting_notes ? MIN(rest_ms, NOTE_MS_MAX) : 0;
     }
     return MAX(wish_ms, rest_ms);
+}
+
+// The cause may be gone, and a remedy such as taking a disk by force would then do harm.
+static void withhold_remedies(struct json_object *result, uint64_t age_ms)
+{
+    TEXT(remedy, WHY_BYTES);
+    text_add(&remedy, "This was found %llu s ago. For its remedy, run: lunvm status --search",
+             (unsigned long long)age_ms / 1000);
+    for (unsigned i = 0; i < json_count(result, "conditions"); i++)
+        json_add_text(json_element(result, "conditions", i), "remedy", remedy.bytes);
 }
 
 void part_deliver(const struct part *part, struct json_object *result, uint64_t age_ms,
                   bool is_current, const char *host, struct json_object *report)
 {
-    if (result == NULL || (!is_current && (part->is_extra || age_ms > HEALTH_STALE_MS))) {
-        if (!part->is_extra)
-            report_add_unchecked(report, host, part->subject, "the check has not ended in time");
+    if (result == NULL ||
+        (!is_current && age_ms > (part->is_search ? HEALTH_SEARCH_STALE_MS : HEALTH_STALE_MS))) {
+        report_add_unchecked(report, host, part->subject,
+                             part->is_search
+                                 ? "no search of the files has ended lately; the "
+                                   "service starts one, and so does lunvm status --search"
+                                 : "the check has not ended in time");
         return;
     }
+    if (part->is_search && !is_current)
+        withhold_remedies(result, age_ms);
     report_merge(report, result);
-    if (!part->is_extra)
+    if (!part->is_search)
         json_add_number(report, "age_ms", MAX(age_ms, json_number(report, "age_ms")));
     json_object_object_foreach(result, name, fact)
     {
@@ -152,8 +168,9 @@ struct json_object *parts_read_last(const char *name, uint64_t *age_ms)
     return result;
 }
 
-// True if it has a current result.
-static bool advance(struct run *run, uint64_t asked_ms, uint64_t wish_ms, bool may_start)
+// False while a result is to be waited for.
+static bool advance(struct run *run, uint64_t asked_ms, const struct health_wish *wish,
+                    bool may_start)
 {
     uint64_t age_ms;
     TEXT(path, NAME_MAX);
@@ -162,9 +179,11 @@ static bool advance(struct run *run, uint64_t asked_ms, uint64_t wish_ms, bool m
     json_object_put(run->result);
     run->result = parts_read_last(run->name, &age_ms);
     run->is_current =
-        run->result != NULL &&
-        json_number(run->result, "begun_ms") + part_lifetime_ms(run->part, run->result, wish_ms) >=
-            asked_ms;
+        run->result != NULL && json_number(run->result, "begun_ms") +
+                                       part_lifetime_ms(run->part, run->result, wish->age_ms) >=
+                                   asked_ms;
+    if (run->part->is_search && !wish->searches)
+        return true;
     const struct cached_result cache = cache_of(run->name, run, &path);
     if (!run->is_current && may_start)
         cached_result_renew_if_due(&cache, 0);
@@ -178,7 +197,7 @@ static void await(struct run runs[PARTS], const struct health_wish *wish)
         bool may_start = now_ms() >= start_ms, are_current = true;
         start_ms += may_start ? START_EVERY_MS : 0;
         for (size_t i = 0; i < PARTS; i++)
-            are_current &= advance(&runs[i], asked_ms, wish->age_ms, may_start);
+            are_current &= advance(&runs[i], asked_ms, wish, may_start);
         if (are_current || now_ms() >= asked_ms + wish->wait_ms)
             return;
     }
@@ -237,7 +256,8 @@ struct json_object *parts_collect(const char *host, bool is_of_cluster,
     for (size_t i = 0; i < PARTS; i++) {
         struct run *run = &runs[i];
         // Who has asked for the present gets no earlier result.
-        bool is_usable = run->is_current || wish->age_ms > 0;
+        bool is_usable =
+            run->is_current || wish->age_ms > 0 || (parts[i].is_search && !wish->searches);
         if (run->part != NULL)
             part_deliver(run->part, is_usable ? run->result : NULL,
                          now_ms() - json_number(run->result, "begun_ms"), run->is_current, host,
@@ -245,4 +265,33 @@ struct json_object *parts_collect(const char *host, bool is_of_cluster,
         json_object_put(run->result);
     }
     return report;
+}
+
+// How old the service lets the result of a search become.
+static uint64_t search_interval_ms(const char *name)
+{
+    uint64_t age_ms;
+    CLEANUP_JSON struct json_object *last = parts_read_last(name, &age_ms);
+    for (unsigned i = 0; i < json_count(last, "conditions"); i++) {
+        if (condition_level(json_element(last, "conditions", i)) != LEVEL_NOTE)
+            return MAX(REST_MS_MAX, REST_FACTOR * json_number(last, "took_ms"));
+    }
+    return SEARCH_REST_MS_MAX;
+}
+
+void parts_search(const char *host)
+{
+    struct stalled_volumes stalled;
+    stalled_volumes_find(&stalled);
+    mkdir(FOLDER, S_IRWXU);
+    for (size_t i = 0; i < PARTS; i++) {
+        struct run run = {.host = host};
+        if (!parts[i].is_search)
+            continue;
+        const struct health_wish wish = {search_interval_ms(parts[i].name), .searches = true};
+        plan(&run, &parts[i], &stalled);
+        advance(&run, now_ms(), &wish, true);
+        json_object_put(run.result);
+    }
+    stalled_volumes_deinit(&stalled);
 }

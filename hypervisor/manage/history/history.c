@@ -14,12 +14,13 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/json.h"
+#include "fs/protocol/promises/host_clocks.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/records/sample_spool.h"
 
-enum { WHY_BYTES = 1000, READ_MS = 8000, KEPT_S = 400 * 24 * 3600 };
+enum { WHY_BYTES = 1000, READ_MS = 8000, KEPT_S = 400 * 24 * 3600, SETTLED_S = 7 * 24 * 3600 };
 
 // --- reading -------------------------------------------------------------------------------------
 
@@ -171,14 +172,21 @@ void history_store(const struct paths *keys)
 
 // --- sweeping ------------------------------------------------------------------------------------
 
-static void sweep(DIR *entries)
+// What cannot be listed stays for the next sweep.
+static void sweep(const char *volume)
 {
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    struct host_clocks clocks = {.asked_ms = 0};
     struct stat status;
-    for (struct dirent *entry; (entry = readdir(entries)) != NULL;) {
-        if (strstr(entry->d_name, HISTORY_SUFFIX) != NULL &&
-            fstatat(dirfd(entries), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+    if (clock_facts_doubt(host_clocks_read(&clocks, volume), SETTLED_S) != NULL) // rule 125
+        return;
+    CLEANUP_CLOSE int folder = record_folder_open(volume, HISTORY_FOLDER, false);
+    (void)paths_add_entries(&names, folder, ".");
+    for (size_t i = 0; i < names.count; i++) {
+        if (strstr(names.each[i], HISTORY_SUFFIX) != NULL &&
+            fstatat(folder, names.each[i], &status, AT_SYMLINK_NOFOLLOW) == 0 &&
             (uint64_t)status.st_mtime + KEPT_S < clock_now_s(CLOCK_REALTIME))
-            unlinkat(dirfd(entries), entry->d_name, 0);
+            unlinkat(folder, names.each[i], 0);
     }
 }
 
@@ -191,12 +199,6 @@ void history_sweep(void)
     if ((unsigned)__builtin_ctzll(online) != nodes.own)
         return;
     record_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++) {
-        int folder = record_folder_open(volumes.each[i], HISTORY_FOLDER, false);
-        DIR *entries = folder >= 0 ? fdopendir(folder) : NULL;
-        if (entries == NULL)
-            continue;
-        sweep(entries);
-        closedir(entries);
-    }
+    for (size_t i = 0; i < volumes.count; i++)
+        sweep(volumes.each[i]);
 }

@@ -86,7 +86,7 @@ static bool write_features(struct place place, const struct cpu_features *featur
         cpu_features_format(features, &line);
         text_add(&line, "\n");
     }
-    if (read_line(place, before) && strcmp(before, line.bytes) == 0)
+    if (line.length > 0 && read_line(place, before) && strcmp(before, line.bytes) == 0)
         return true;
     return write_line(place, &line) || fail(place, why);
 }
@@ -142,6 +142,10 @@ static int is_record(const struct dirent *entry)
 
 static bool add_node(struct place place, struct cpu_nodes *nodes, struct text *why)
 {
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (strcmp(nodes->each[i].name, place.name) == 0)
+            return true;
+    }
     if (nodes->count == CPU_NODES_MAX) {
         text_add(why, "%s/%s has more than %d records; remove those of former nodes", place.volume,
                  place.folder, CPU_NODES_MAX);
@@ -162,7 +166,6 @@ bool cpu_volume_read_nodes(const char *volume, struct cpu_nodes *nodes, struct t
     struct dirent **entries;
     int count = folder >= 0 ? scandirat(folder, ".", &entries, is_record, alphasort) : -1;
     bool is_read = true;
-    nodes->count = 0;
     if (count < 0)
         return errno == ENOENT || fail(place, why);
     for (int i = 0; i < count; i++) {
@@ -177,6 +180,13 @@ bool cpu_volume_read_nodes(const char *volume, struct cpu_nodes *nodes, struct t
 bool cpu_volume_read_default(const char *volume, struct cpu_features *features, struct text *why)
 {
     return read_features((struct place){volume, CPU_FOLDER, DEFAULT_FILE}, true, features, why);
+}
+
+bool cpu_volume_lacks_default(const char *volume)
+{
+    TEXT(path, 2 * PATH_MAX);
+    text_add(&path, "%s/" CPU_FOLDER "/" DEFAULT_FILE, volume);
+    return access(path.bytes, F_OK) != 0 && errno == ENOENT;
 }
 
 bool cpu_volume_write_default(const char *volume, const struct cpu_features *features,
@@ -230,7 +240,7 @@ static bool choose_features(const char *volume, const struct hardware *hardware,
            cpu_baseline_resolve(hardware->cpu, &host, nodes, features, why);
 }
 
-static bool are_equal(const struct cpu_features *a, const struct cpu_features *b)
+bool cpu_baselines_are_equal(const struct cpu_features *a, const struct cpu_features *b)
 {
     return a->baseline == b->baseline && a->address_bits == b->address_bits &&
            strcmp(a->vendor, b->vendor) == 0 && memcmp(a->words, b->words, sizeof(a->words)) == 0;
@@ -266,7 +276,7 @@ bool cpu_baseline_settle(struct vm *vm, struct text *why)
         try_to_record(volume);
     if (!is_chosen)
         return false;
-    if (are_equal(&features, &hardware->cpu_features))
+    if (cpu_baselines_are_equal(&features, &hardware->cpu_features))
         return true;
     hardware->cpu_features = features;
     return vm_save(vm, vm->directory, why);

@@ -28,7 +28,7 @@ struct cpu_node {
 };
 
 struct cpu_nodes {
-    struct cpu_node each[CPU_NODES_MAX]; // by name
+    struct cpu_node each[CPU_NODES_MAX]; // those of one volume by name
     unsigned count;
 };
 
@@ -40,10 +40,13 @@ bool cpu_volume_record(const char *volume, const struct cpu_features *host, stru
 // The same for every mounted volume, as far as that is possible.
 void cpu_volumes_record(void);
 bool cpu_volume_forget(const char *volume, const char *node, struct text *why);
+// Adds those that `nodes` does not have yet.
 bool cpu_volume_read_nodes(const char *volume, struct cpu_nodes *nodes, struct text *why);
 
 // Zeroed features stand for the baseline host.
 bool cpu_volume_read_default(const char *volume, struct cpu_features *features, struct text *why);
+// Whether it has certainly never been given one, not even the baseline host.
+bool cpu_volume_lacks_default(const char *volume);
 bool cpu_volume_write_default(const char *volume, const struct cpu_features *features,
                               struct text *why);
 
@@ -52,6 +55,8 @@ bool cpu_volume_write_default(const char *volume, const struct cpu_features *fea
 bool cpu_baseline_resolve(enum hardware_cpu baseline, const struct cpu_features *host,
                           const struct cpu_nodes *nodes, struct cpu_features *features,
                           struct text *why);
+
+bool cpu_baselines_are_equal(const struct cpu_features *a, const struct cpu_features *b);
 
 // False where the VM would be emulated. Its own baseline then waits for a host with KVM.
 bool cpu_baseline_applies(const struct machine_options *machine);

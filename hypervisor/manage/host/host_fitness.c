@@ -43,7 +43,7 @@ static bool has_file(const char *path, bool is_thorough, struct text *why)
     return false;
 }
 
-// HA ejects a CD whose image is missing.
+// A start ejects a CD whose image is missing.
 static bool has_files(const struct vm *vm, bool is_thorough, struct text *why)
 {
     const struct boot_options *boot = &vm->machine.boot;

@@ -16,6 +16,8 @@ struct vm;
 
 // The default of --timeout. As the argument of another host's step it stands for no --timeout.
 #define HOST_SHUTDOWN_DEFAULT_TIME "10min"
+// The default of --max-time: systemd forces the power off after 30 minutes.
+enum { HOST_SHUTDOWN_MS_MAX = 1500000 };
 
 // Whether the VM's rules let it go to that node.
 typedef bool host_shutdown_filter(const struct vm *vm, const char *node);

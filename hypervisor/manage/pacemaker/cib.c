@@ -21,7 +21,7 @@ enum { DEPTH_MAX = 16, WHY_BYTES = 400, DECIMAL = 10 };
 // Exit statuses of cibadmin (`crm_error --exit --list`). A patch that does not apply, because an
 // element has gone or come, has no status of its own. An invalid result, a missing permission and
 // a lost connection have others.
-enum { CIBADMIN_PATCH_FAILED = 1, CIBADMIN_OLD = 103 };
+enum { CIBADMIN_PATCH_FAILED = 1, CIBADMIN_NOT_CONNECTED = 102, CIBADMIN_OLD = 103 };
 
 static struct xml *read_output(const char *const *arguments, struct text *why)
 {
@@ -36,15 +36,26 @@ static struct xml *read_output(const char *const *arguments, struct text *why)
         text_fail(why, CODE_NO_PACEMAKER,
                   "Pacemaker is not installed on this host (packages pacemaker and "
                   "pacemaker-cli-utils)");
-    else
+    else if (end.status == CIBADMIN_NOT_CONNECTED)
         text_fail(why, CODE_NO_PACEMAKER,
                   "Pacemaker is not running on this host (systemctl start pacemaker)");
+    else
+        text_fail(why, CODE_PACEMAKER_REFUSED, "Pacemaker does not answer: %s", problem.bytes);
     return NULL;
 }
 
 bool cib_read(struct cib *cib, struct text *why)
 {
     return cib_adopt(cib, read_output((const char *[]){"cibadmin", "--query", NULL}, why), why);
+}
+
+bool cib_read_if_running(struct cib *cib, struct text *why)
+{
+    TEXT(problem, WHY_BYTES);
+    if (cib_read(cib, &problem) || problem.code == CODE_NO_PACEMAKER || geteuid() != 0)
+        return true;
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 struct xml *cib_read_version(void)

@@ -18,6 +18,8 @@ struct cib {
 
 // All that return false, or NULL, put a sentence into `why`.
 bool cib_read(struct cib *cib, struct text *why);
+// Also succeeds, and leaves it unread, if this host runs no Pacemaker or the user is not root.
+bool cib_read_if_running(struct cib *cib, struct text *why);
 // Only the cluster's properties, and what is about one resource: it and its group or clone, the
 // constraints whose `rsc` it is, and, as the children of `status`, its history on each host and the
 // transient attributes of `host`, which may be NULL. It must not be committed. Pacemaker prints and

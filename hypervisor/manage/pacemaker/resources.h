@@ -24,6 +24,7 @@ struct paths;
 #define RESOURCE_VM_ID    "lunvm-id"
 #define RESOURCE_UUID     "lunvm-uuid"
 #define RESOURCE_OFF      "lunvm-off"
+#define RESOURCE_RULES    "lunvm-rules" // see ha_rules_sign
 #define RESOURCE_MOVED    "lunvm-moved" // when its directory last changed, in seconds since 1970
 
 #define RESOURCE_AT            "lunvm-at-" // + id: a node attribute; the VM has been put there
@@ -39,9 +40,12 @@ enum { RESOURCE_ID_BYTES = 128 };
 bool resources_are_enabled(const struct cib *cib);
 // False for the configuration of release 8e960478, in which Pacemaker places the VMs.
 bool resources_are_planned(const struct cib *cib);
+// False if `ha enable` of release 0.4.0 or older was the last: the store may have other rules.
+bool resources_are_derived(const struct cib *cib);
+void resources_set_derived(struct cib *cib, uint64_t tolerance);
 // Sets the cluster's properties, the fence device and a clone for each volume, and converts that
 // earlier configuration. Can be repeated.
-void resources_enable(struct cib *cib, const struct paths *volumes);
+void resources_enable(struct cib *cib, const struct paths *volumes, uint64_t tolerance);
 // Removes them and all VMs, and adds the ids of what it has removed.
 void resources_disable(struct cib *cib, struct paths *removed);
 // The id of a volume's resource, and the name of its node attribute.
@@ -119,13 +123,11 @@ void resources_set_ticket(struct cib *cib, const struct xml *vm, bool needs_tick
 // False unless the constraint is an order or a colocation. Then "`*vm` KIND `*other`", as ids.
 bool resources_read_rule(const struct xml *constraint, enum model_rule_kind *kind, const char **vm,
                          const char **other);
-// Removes the VM's rules of that kind. `of_others`: also each "with" or "apart" that names it.
-void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
-                           bool of_others);
 void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
                         const struct xml *other);
 // An empty list allows all hosts.
 void resources_set_hosts(struct cib *cib, const struct xml *vm, const struct paths *hosts);
+void resources_get_hosts(const struct cib *cib, const struct xml *vm, struct paths *hosts);
 // Gives the model's VMs their priorities, banned hosts and objections, Pacemaker's own included,
 // and the model its rules. `resources` has one for each VM, or NULL. The objections point into
 // `cib`.

@@ -119,6 +119,19 @@ bool resources_are_planned(const struct cib *cib)
     return cib_get_option(cib, RESOURCE_PLANNER) != NULL;
 }
 
+bool resources_are_derived(const struct cib *cib)
+{
+    return resources_are_planned(cib) && strcmp(cib_get_option(cib, RESOURCE_PLANNER), "1") != 0;
+}
+
+void resources_set_derived(struct cib *cib, uint64_t tolerance)
+{
+    TEXT(value, NUMBER_BYTES);
+    text_add(&value, "%" PRIu64, tolerance);
+    cib_set_option(cib, RESOURCE_TOLERATE, value.bytes);
+    cib_set_option(cib, RESOURCE_PLANNER, "2");
+}
+
 // --- enabling ------------------------------------------------------------------------------------
 
 static void add_volume(struct cib *cib, const char *mount)
@@ -194,7 +207,7 @@ static void convert(struct cib *cib)
     resources_convert_rules(cib);
 }
 
-void resources_enable(struct cib *cib, const struct paths *volumes)
+void resources_enable(struct cib *cib, const struct paths *volumes, uint64_t tolerance)
 {
     for (size_t i = 0; i < COUNT(required_options); i++)
         cib_set_option(cib, required_options[i].name, required_options[i].value);
@@ -202,11 +215,9 @@ void resources_enable(struct cib *cib, const struct paths *volumes)
         if (cib_get_option(cib, default_options[i].name) == NULL)
             cib_set_option(cib, default_options[i].name, default_options[i].value);
     }
-    if (!resources_are_enabled(cib))
-        cib_set_option(cib, RESOURCE_TOLERATE, "0");
-    else if (!resources_are_planned(cib))
+    if (resources_are_enabled(cib) && !resources_are_planned(cib))
         convert(cib);
-    cib_set_option(cib, RESOURCE_PLANNER, "1");
+    resources_set_derived(cib, tolerance);
     for (size_t i = 0; i < volumes->count; i++) {
         if (resources_find_volume(cib, volumes->each[i]) == NULL)
             add_volume(cib, volumes->each[i]);

@@ -29,22 +29,6 @@ static bool names_vm(const struct cib *cib, const char *id)
     return xml_has(xml_find(cib->resources, "primitive", "id", id), "type", "vm");
 }
 
-void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
-                           bool of_others)
-{
-    for (struct xml *constraint = cib->constraints->first, *next; constraint != NULL;
-         constraint = next) {
-        enum model_rule_kind found;
-        const char *one, *other;
-        next = constraint->next;
-        if (!resources_read_rule(constraint, &found, &one, &other) || found != kind)
-            continue;
-        if ((xml_has(vm, "id", one) && names_vm(cib, other)) ||
-            (of_others && kind != MODEL_AFTER && xml_has(vm, "id", other) && names_vm(cib, one)))
-            cib_remove(cib, constraint);
-    }
-}
-
 void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
                         const struct xml *other)
 {
@@ -88,6 +72,15 @@ void resources_convert_rules(struct cib *cib)
 }
 
 // --- hosts ---------------------------------------------------------------------------------------
+
+void resources_get_hosts(const struct cib *cib, const struct xml *vm, struct paths *hosts)
+{
+    TEXT(id, ID_BYTES);
+    text_add(&id, "%s.hosts", xml_get(vm, "id"));
+    const struct xml *rule = xml_child(xml_child_by_id(cib->constraints, id.bytes), "rule");
+    for (const struct xml *host = xml_child(rule, "expression"); host != NULL; host = host->next)
+        paths_add(hosts, xml_get(host, "value"));
+}
 
 void resources_set_hosts(struct cib *cib, const struct xml *vm, const struct paths *hosts)
 {

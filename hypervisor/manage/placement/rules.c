@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/placement/rules.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/placement/layout.h"
 
 enum { SEARCH_STEPS_MAX = 200000, NAMES_SHOWN = 8 };
@@ -144,4 +146,35 @@ bool rules_check(const struct model *model, size_t vm, struct text *why)
     layout_deinit(&layout);
     reach_free(&groups);
     return holds;
+}
+
+static bool is_together(const struct layout *layout, size_t vm)
+{
+    for (size_t other = layout->next_with[vm]; other != vm; other = layout->next_with[other]) {
+        if (layout->host_of[other] != MODEL_NOWHERE &&
+            layout->host_of[other] != layout->host_of[vm])
+            return false;
+    }
+    return true;
+}
+
+int rules_find_home(struct model *model, size_t vm, struct text *why)
+{
+    struct layout layout;
+    int host = model->vms[vm].host;
+    const char *unusable = model->hosts[host].unusable;
+    layout_init(&layout, model);
+    model->hosts[host].unusable = NULL; // only the rules count for staying
+    bool may_stay = layout_admits(&layout, vm, host, NULL);
+    model->hosts[host].unusable = unusable;
+    if (!may_stay || !is_together(&layout, vm)) {
+        TEXT(objections, 2 * PATH_MAX);
+        int other = layout_choose_host(&layout, vm, model_host_bit(host), &objections);
+        if (other == MODEL_NOWHERE && !may_stay)
+            text_fail(why, CODE_RULE, "%s would have to leave %s, but %s", model->vms[vm].name,
+                      model->hosts[host].name, objections.bytes);
+        host = other != MODEL_NOWHERE || !may_stay ? other : host;
+    }
+    layout_deinit(&layout);
+    return host;
 }

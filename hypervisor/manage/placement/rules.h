@@ -10,3 +10,6 @@ struct text;
 // `why`: a cycle of "after", VMs that are both together and apart, or no assignment to the allowed
 // hosts. The search for one is bounded, and rules pass when it gives up.
 bool rules_check(const struct model *model, size_t vm, struct text *why);
+// Where a running VM has to go so that the rules hold; its own host if they do. MODEL_NOWHERE with
+// a sentence in `why`.
+int rules_find_home(struct model *model, size_t vm, struct text *why);

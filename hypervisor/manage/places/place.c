@@ -28,6 +28,7 @@ const char *const place_kind_names[PLACE_KINDS] = {"backup", "datastore", "vmfs"
 const struct layout place_layout = LAYOUT(
     struct place, LAYOUT_MEMBER(struct place, kind, LAYOUT_TEXT, .is_required = true),
     LAYOUT_MEMBER(struct place, path, LAYOUT_TEXT), LAYOUT_MEMBER(struct place, id, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, append_only, LAYOUT_FLAG),
     LAYOUT_MEMBER(struct place, hosts, LAYOUT_TEXTS),
     LAYOUT_MEMBER(struct place, user, LAYOUT_TEXT),
     LAYOUT_MEMBER(struct place, ssh_config, LAYOUT_TEXT),
@@ -198,13 +199,13 @@ static bool mark_backups(const struct json_folder *folder, const struct place_wi
     char id[PLACE_ID_BYTES];
     if (!place_check_apart(folder->path, why) ||
         !json_folder_load(folder, PLACE_MARK, &mark, why) ||
-        !place_try_directory(folder, mark != NULL ? wish->warn : NULL, why))
+        !place_try_directory(folder, !wish->is_append_only, mark != NULL ? wish->warn : NULL, why))
         return false;
     if (mark == NULL) {
         mark = json_folder_new_value();
         place_make_id(id);
         json_add_text(mark, "id", id);
-        if (!json_folder_save(folder, PLACE_MARK, mark, why))
+        if (!json_folder_add(folder, PLACE_MARK, mark, why))
             return false;
     }
     if (strlen(json_text(mark, "id")) != PLACE_ID_BYTES - 1) {
@@ -299,6 +300,7 @@ static bool define(struct place *place, const struct place_wish *wish, struct te
     const char *where = wish->where;
     JSON_FOLDER(folder);
     text_copy(place->kind, sizeof(place->kind), place_kind_names[kind]);
+    place->append_only = wish->is_append_only;
     if (kind == PLACE_SITE)
         return define_site(place, where, wish->ssh_config, why);
     if (kind == PLACE_RESTIC)
@@ -326,4 +328,20 @@ bool place_add(const char *name, const struct place_wish *wish, struct text *why
     record_close(&record);
     return define(&place, wish, why) && record_take(&record, &place_records, name, true, why) &&
            record_store(&record, &place_layout, &place, why);
+}
+
+bool place_set_append_only(const char *name, bool is_append_only, struct text *why)
+{
+    RECORD(record);
+    PLACE(place);
+    if (!record_take(&record, &place_records, name, false, why) ||
+        !record_decode(&record, &place_layout, &place, why))
+        return false;
+    if (place_kind_of(&place) != PLACE_BACKUP && place_kind_of(&place) != PLACE_RESTIC) {
+        text_fail(why, CODE_NO_PLACE, "the place %s is of the kind %s, and holds no backups", name,
+                  place.kind);
+        return false;
+    }
+    place.append_only = is_append_only;
+    return record_store(&record, &place_layout, &place, why);
 }

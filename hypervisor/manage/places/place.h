@@ -28,6 +28,9 @@ struct place {
     char kind[RECORD_NAME_BYTES];
     char path[PATH_MAX];     // of a site: a directory there; of restic: its address
     char id[PLACE_ID_BYTES]; // of backups; also in the file PLACE_MARK of the directory
+    // Of backups: the cluster adds to it, and never deletes there. `lunvm catalog expire` does that
+    // on the server.
+    bool append_only;
     // Of a site:
     struct paths hosts;
     char user[NAME_MAX + 1], ssh_config[PATH_MAX];
@@ -57,7 +60,8 @@ struct place_wish {
     const char *where, *ssh_config;
     const char *key_file, *credentials, *ca_file; // of restic
     bool must_exist;                              // no repository is created or written to
-    void (*say)(const char *sentence);            // gets a new key
+    bool is_append_only;
+    void (*say)(const char *sentence); // gets a new key
     void (*warn)(const char *sentence);
 };
 
@@ -65,6 +69,8 @@ struct place_wish {
 // it has one, and a repository is created. If a job could not use a place that exists already, that
 // is only a warning, because a restore may still work.
 bool place_add(const char *name, const struct place_wish *wish, struct text *why);
+// Of a place for backups. It does not touch the place.
+bool place_set_append_only(const char *name, bool is_append_only, struct text *why);
 
 // Fails if the directory does not answer within a few seconds.
 bool place_check_answers(const char *path, struct text *why);

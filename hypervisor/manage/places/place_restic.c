@@ -38,7 +38,7 @@ static char *trim(char *text)
 }
 
 // restic trims its password too.
-static bool read_key(struct place *place, const char *file, struct text *why)
+bool place_restic_read_key(struct place *place, const char *file, struct text *why)
 {
     struct user_text text;
     if (!user_text_read_up_to(&text, file, PLACE_SECRET_BYTES - 1, why))
@@ -53,12 +53,15 @@ static bool read_key(struct place *place, const char *file, struct text *why)
 // NAME=VALUE, as for a shell or in ~/.aws/credentials. False for a line that we cannot use.
 static bool take_credential(struct place *place, char *line)
 {
+    bool is_rest = restic_backend_of(place->path) == RESTIC_REST;
     const struct {
         const char *name;
         char *value;
         size_t bytes;
-    } all[] = {{"aws_access_key_id", place->access_key, sizeof(place->access_key)},
-               {"aws_secret_access_key", place->secret_key, sizeof(place->secret_key)},
+    } all[] = {{is_rest ? "restic_rest_username" : "aws_access_key_id", place->access_key,
+                sizeof(place->access_key)},
+               {is_rest ? "restic_rest_password" : "aws_secret_access_key", place->secret_key,
+                sizeof(place->secret_key)},
                {"aws_default_region", place->region, sizeof(place->region)},
                {"aws_region", place->region, sizeof(place->region)},
                {"region", place->region, sizeof(place->region)}};
@@ -95,10 +98,11 @@ static bool read_credentials(struct place *place, const char *file, struct text 
     free(text.bytes);
     if (is_good && place->access_key[0] != '\0' && place->secret_key[0] != '\0')
         return true;
-    text_fail(why, CODE_SETTING,
-              "%s needs one line each for AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY=, and may "
-              "have one for AWS_DEFAULT_REGION=",
-              file);
+    text_fail(why, CODE_SETTING, "%s needs one line each for %s", file,
+              restic_backend_of(place->path) == RESTIC_REST
+                  ? "RESTIC_REST_USERNAME= and RESTIC_REST_PASSWORD="
+                  : "AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY=, and may have one for "
+                    "AWS_DEFAULT_REGION=");
     if (!is_good)
         text_add(why, "; line %u is something else", number);
     return false;
@@ -131,12 +135,13 @@ static bool check_directory(const char *path, struct text *why)
 static const char *find_misfit(enum restic_backend backend, const struct place_wish *wish)
 {
     if (backend == RESTIC_UNKNOWN || strlen(wish->where) >= PATH_MAX)
-        return "invalid repository: expected /DIRECTORY, sftp:[USER@]HOST:/DIRECTORY or "
-               "s3:https://HOST/BUCKET";
+        return "invalid repository: expected /DIRECTORY, sftp:[USER@]HOST:/DIRECTORY, "
+               "s3:https://HOST/BUCKET or rest:https://HOST/PATH; a login goes into --credentials";
     if (backend != RESTIC_SFTP && wish->ssh_config != NULL)
         return "--ssh-config needs a repository that begins with sftp:";
-    if (backend != RESTIC_S3 && (wish->credentials != NULL || wish->ca_file != NULL))
-        return "--credentials and --ca-file need a repository that begins with s3:";
+    if (backend != RESTIC_S3 && backend != RESTIC_REST &&
+        (wish->credentials != NULL || wish->ca_file != NULL))
+        return "--credentials and --ca-file need a repository that begins with s3: or rest:";
     return backend == RESTIC_S3 && wish->credentials == NULL ? "S3 needs --credentials FILE" : NULL;
 }
 
@@ -156,7 +161,7 @@ static bool take_options(struct place *place, const struct place_wish *wish, str
            take_path(wish->ssh_config, place->ssh_config, why) &&
            take_path(wish->ca_file, place->ca_file, why) &&
            (wish->credentials == NULL || read_credentials(place, wish->credentials, why)) &&
-           (wish->key_file == NULL || read_key(place, wish->key_file, why));
+           (wish->key_file == NULL || place_restic_read_key(place, wish->key_file, why));
 }
 
 // --- the repository ------------------------------------------------------------------------------
@@ -207,5 +212,6 @@ bool place_restic_define(struct place *place, const struct place_wish *wish, str
     const char *id = json_text(config, "id");
     (void)snprintf(place->id, sizeof(place->id), "%08x%08x", crc32c(0, id, strlen(id)),
                    crc32c(0, place->path, strlen(place->path)));
-    return wish->must_exist || place_try_restic(&restic, is_new ? NULL : wish->warn, why);
+    return wish->must_exist ||
+           place_try_restic(&restic, !wish->is_append_only, is_new ? NULL : wish->warn, why);
 }

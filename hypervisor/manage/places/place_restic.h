@@ -9,3 +9,5 @@
 struct restic place_restic(const struct place *place);
 // For place_add. False with one sentence in `why`.
 bool place_restic_define(struct place *place, const struct place_wish *wish, struct text *why);
+// Sets only its `key`.
+bool place_restic_read_key(struct place *place, const char *file, struct text *why);

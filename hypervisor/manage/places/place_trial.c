@@ -57,13 +57,14 @@ static bool write_and_read(const struct json_folder *folder, struct text *why)
 }
 
 // Twice, because the second run of a job finds the files of the first.
-static const char *try_steps(const struct json_folder *place, const char *name, struct text *why)
+static const char *try_steps(const struct json_folder *place, const char *name, bool deletes,
+                             struct text *why)
 {
     JSON_FOLDER(folder);
     CLEANUP_JSON struct json_object *record = json_folder_new_value();
     if (!json_folder_open(&folder, place, name, true, why))
         return "create a directory";
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; deletes && i < 2; i++) {
         CLEANUP_CLOSE int lock = json_folder_lock(&folder, "lock", true, why);
         if (lock < 0)
             return "lock a file";
@@ -73,18 +74,18 @@ static const char *try_steps(const struct json_folder *place, const char *name, 
     }
     if (!write_and_read(&folder, why))
         return "write a backup and read it back";
-    return json_folder_remove(&folder, DATA_FILE, why) ? NULL : "delete a file";
+    return !deletes || json_folder_remove(&folder, DATA_FILE, why) ? NULL : "delete a file";
 }
 
-bool place_try_directory(const struct json_folder *place, void (*warn)(const char *sentence),
-                         struct text *why)
+bool place_try_directory(const struct json_folder *place, bool deletes,
+                         void (*warn)(const char *sentence), struct text *why)
 {
     char id[PLACE_ID_BYTES];
     TEXT(name, NAME_MAX);
     TEXT(problem, PROBLEM_BYTES);
     place_make_id(id);
     text_add(&name, ".trial-%s", id);
-    const char *step = try_steps(place, name.bytes, &problem);
+    const char *step = try_steps(place, name.bytes, deletes, &problem);
     path_beneath_remove_tree(place->descriptor, name.bytes, NULL);
     return judge(step, &problem, warn, why);
 }
@@ -98,7 +99,7 @@ static bool read_back(const struct restic *restic, const char *id, struct text *
 }
 
 // A backup without files still has its manifest.
-bool place_try_restic(const struct restic *restic, void (*warn)(const char *sentence),
+bool place_try_restic(const struct restic *restic, bool deletes, void (*warn)(const char *sentence),
                       struct text *why)
 {
     CLEANUP_JSON struct json_object *about = json_object_new_object();
@@ -112,7 +113,7 @@ bool place_try_restic(const struct restic *restic, void (*warn)(const char *sent
         return judge("write a backup", &problem, warn, why);
     paths_add(&ids, json_text(about, "restic_id"));
     bool is_read = read_back(restic, ids.each[0], &problem);
-    bool is_deleted = restic_snapshots_forget(restic, &ids, &of_deletion);
+    bool is_deleted = !deletes || restic_snapshots_forget(restic, &ids, &of_deletion);
     return judge(is_read ? NULL : "read a backup", &problem, warn, why) &&
            judge(is_deleted ? NULL : "delete a backup", &of_deletion, warn, why);
 }

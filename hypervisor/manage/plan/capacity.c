@@ -81,8 +81,8 @@ bool capacity_check(const struct site *site, struct json_object *report, struct 
 {
     const struct plan *plan = site->plan;
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so no HA rule applies
-    cib_read(&cib, &ignored);
+    if (!cib_read_if_running(&cib, why))
+        return false;
     CLEANUP_INVENTORY struct inventory *inventory =
         inventory_read(&cib, &(struct inventory_wish){.directory = NULL}, why);
     bool fits = inventory != NULL;

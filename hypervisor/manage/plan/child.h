@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The programs that do a plan's steps: lunfs and lunvm. Unlike those of
+// The programs that do a plan's steps, such as lunfs. Unlike those of
 // hypervisor/vm/program.h, they are terminated when this process dies, so that a killed step does
 // not go on behind the command that repeats it.
 #pragma once

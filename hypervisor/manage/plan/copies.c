@@ -10,6 +10,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/members.h"
+#include "hypervisor/manage/plan/power.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -28,22 +29,16 @@ static struct json_object *replicate(const struct site *site, const struct plan_
 
 // --- reports -------------------------------------------------------------------------------------
 
-static void add_node(struct json_object *copy, const char *directory)
-{
-    struct vm vm;
-    struct vm_runner runner = {.is_running = false};
-    TEXT(ignored, 1); // this site has no copy
-    if (vm_find(&vm, directory, &ignored))
-        vm_find_runner(&vm, &runner);
-    json_add_text(copy, "node", runner.is_running ? runner.node : NULL);
-}
-
 static struct json_object *describe(const struct site *site, const struct plan_member *member,
                                     struct text *why)
 {
     char path[PATH_MAX];
+    struct vm_runner runner = {.is_running = false};
     site_path(site, member, path);
-    struct json_object *copy = replicate(site, member, "status", NULL, why);
+    bool is_here = member->is_vm && !member->is_lost;
+    struct json_object *copy = !is_here || power_find_runner(path, &runner, why)
+                                   ? replicate(site, member, "status", NULL, why)
+                                   : NULL;
     if (copy == NULL)
         return NULL;
     // Its files are gone, but the other site may not have been promoted yet.
@@ -55,8 +50,8 @@ static struct json_object *describe(const struct site *site, const struct plan_m
         json_add_text(copy, "moved_to", member->directory);
     if (member->conflict != NULL)
         json_add_text(copy, "conflict", member->conflict);
-    if (member->is_vm && !member->is_lost)
-        add_node(copy, path);
+    if (is_here)
+        json_add_text(copy, "node", runner.is_running ? runner.node : NULL);
     return copy;
 }
 
@@ -284,4 +279,15 @@ bool copy_promote(const struct site *site, const struct plan_member *member, str
 {
     CLEANUP_JSON struct json_object *result = replicate(site, member, "promote", "--force", why);
     return result != NULL;
+}
+
+bool copies_confirm(const struct site *site, struct text *why)
+{
+    for (size_t i = 0; i < site->plan->member_count; i++) {
+        CLEANUP_JSON struct json_object *result =
+            replicate(site, &site->plan->members[i], "check", "--force", why);
+        if (result == NULL)
+            return false;
+    }
+    return true;
 }

@@ -31,6 +31,8 @@ bool copies_check_users(const struct site *site, struct text *why);
 bool copies_hand_over(const struct site *site, struct text *why);
 // Makes this site the primary of the member, without the other site.
 bool copy_promote(const struct site *site, const struct plan_member *member, struct text *why);
+// Lets the VMs start although the other site does not answer (rule 130).
+bool copies_confirm(const struct site *site, struct text *why);
 // A VM that was renamed before the plan had its ID keeps its replica, which the plan would then
 // take for another member.
 bool copy_check_target(const struct plan_member *member, struct json_object *copy,

@@ -171,10 +171,7 @@ static bool check_vm(const struct site *site, const struct vm *vm, struct text *
     else
         return networks_check_mapped(site->plan, vm, "it", why) && check_bridges(site, vm, why) &&
                check_file(site, boot->kernel, why) && check_file(site, boot->initrd, why) &&
-               check_file(site, boot->firmware, why) &&
-               check_file(site, vm->machine.cdroms[0].file, why) &&
-               check_file(site, vm->machine.cdroms[1].file, why) &&
-               host_fitness_check_hardware(vm, why);
+               check_file(site, boot->firmware, why) && host_fitness_check_hardware(vm, why);
     return false;
 }
 
@@ -188,6 +185,12 @@ static bool check_replica(const struct site *site, const struct plan_member *mem
         copy_find_state(site, member, copy, state, &problem) && vm_load(&vm, state, &problem);
     if (is_fit) {
         is_fit = check_vm(site, &vm, &problem);
+        for (unsigned drive = 0; drive < MACHINE_CDROMS_MAX; drive++) {
+            TEXT(absence, PLAN_WHY_BYTES);
+            if (!check_file(site, vm.machine.cdroms[drive].file, &absence))
+                site_warn(site, "%s will start with an empty drive: %s", member->name,
+                          absence.bytes);
+        }
         vm_unload(&vm);
     }
     if (!is_fit)
@@ -370,7 +373,8 @@ bool failover_start(const struct site *site, bool ignores_other_site, struct tex
     }
     if (other == NULL && !ignores_other_site)
         site_warn(site, "cannot tell whether the VMs run elsewhere: %s", problem.bytes);
-    return (other == NULL || check_undivided(site, own, other, why)) && settle_and_start(site, why);
+    return (other == NULL || check_undivided(site, own, other, why)) &&
+           (!ignores_other_site || copies_confirm(site, why)) && settle_and_start(site, why);
 }
 
 static bool check_other_idle(const struct site *site, struct json_object *other, struct text *why)

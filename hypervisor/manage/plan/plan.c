@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/operations/power/stop.h"
 #include "hypervisor/vm/vm_nics.h"
 
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -122,11 +123,10 @@ static bool read_site(struct plan *plan, enum plan_side side, struct text *why)
 static bool read_setting(struct json_object *object, const char *key,
                          bool (*parse)(const char *, const struct value_rule *, uint64_t *,
                                        struct text *),
-                         const char **text, struct text *why)
+                         const char **text, uint64_t *value, struct text *why)
 {
-    uint64_t ignored;
     return read_optional(object, key, text, why) &&
-           (*text == NULL || parse(*text, &(struct value_rule){.name = key}, &ignored, why));
+           (*text == NULL || parse(*text, &(struct value_rule){.name = key}, value, why));
 }
 
 // --- groups --------------------------------------------------------------------------------------
@@ -301,17 +301,21 @@ static bool parse_json(struct plan *plan, const char *text, struct text *why)
 struct plan *plan_parse(const char *text, struct text *why)
 {
     struct plan *plan = memory_new(sizeof(*plan));
+    const char *timeout;
+    uint64_t checked; // lunfs gets these settings as text
+    plan->shutdown_timeout_ms = STOP_TIMEOUT_MS;
     if (parse_json(plan, text, why) &&
         check_object(plan->json, "the plan",
                      KEYS("protected", "recovery", "groups", "networks", "interval", "keep",
                           "bandwidth", "shutdown_timeout"),
                      why) &&
         read_site(plan, PLAN_PROTECTED, why) && read_site(plan, PLAN_RECOVERY, why) &&
-        read_setting(plan->json, "interval", value_parse_duration, &plan->interval, why) &&
-        read_setting(plan->json, "keep", value_parse_number, &plan->keep, why) &&
-        read_setting(plan->json, "bandwidth", value_parse_rate, &plan->bandwidth, why) &&
-        read_setting(plan->json, "shutdown_timeout", value_parse_duration, &plan->shutdown_timeout,
+        read_setting(plan->json, "interval", value_parse_duration, &plan->interval, &checked,
                      why) &&
+        read_setting(plan->json, "keep", value_parse_number, &plan->keep, &checked, why) &&
+        read_setting(plan->json, "bandwidth", value_parse_rate, &plan->bandwidth, &checked, why) &&
+        read_setting(plan->json, "shutdown_timeout", value_parse_duration, &timeout,
+                     &plan->shutdown_timeout_ms, why) &&
         read_groups(plan, why) && read_networks(plan, why))
         return plan;
     plan_free(plan);

@@ -68,7 +68,7 @@ struct plan {
     struct json_object *json; // owns the strings
     struct plan_address sites[PLAN_SIDES];
     const char *interval, *keep, *bandwidth; // for `lunfs replicate add`, or NULL
-    const char *shutdown_timeout;            // for `lunvm stop`, or NULL
+    uint64_t shutdown_timeout_ms;
     struct plan_member members[PLAN_MEMBERS_MAX];
     struct plan_group groups[PLAN_MEMBERS_MAX];
     struct plan_network networks[PLAN_NETWORKS_MAX];

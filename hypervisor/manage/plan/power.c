@@ -4,14 +4,17 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/cleanup.h"
 #include "base/host/paths.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/ha/protection.h"
-#include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/networks.h"
+#include "hypervisor/operations/power/stop.h"
+#include "hypervisor/operations/subcommand.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_labels.h"
 
@@ -22,6 +25,18 @@ static bool is_running(const struct vm *vm)
     struct vm_runner runner;
     vm_find_runner(vm, &runner);
     return runner.is_running;
+}
+
+bool power_find_runner(const char *directory, struct vm_runner *runner, struct text *why)
+{
+    struct vm vm;
+    TEXT(problem, PLAN_WHY_BYTES);
+    *runner = (struct vm_runner){.is_running = false};
+    if (vm_find(&vm, directory, &problem))
+        vm_find_runner(&vm, runner);
+    else if (problem.code != CODE_NO_FILE)
+        text_fail(why, problem.code, "%s", problem.bytes);
+    return problem.length == 0 || problem.code == CODE_NO_FILE;
 }
 
 // --- start ---------------------------------------------------------------------------------------
@@ -55,7 +70,10 @@ bool power_start(const struct site *site, const struct plan_member *member, stru
         return false;
     const struct start_order order = {
         .directory = path, .wish.is_anywhere = true, .ends_with_caller = true};
-    bool is_started = is_running(&vm) || starter_run(&order, NULL, NULL, why);
+    CLEANUP_PATHS struct paths warnings = {.count = 0};
+    bool is_started = is_running(&vm) || starter_run(&order, NULL, &warnings, why);
+    for (size_t i = 0; i < warnings.count; i++)
+        site_warn(site, "%s", warnings.each[i]);
     vm_find_runner(&vm, &runner);
     vm_unload(&vm);
     if (is_started)
@@ -111,9 +129,10 @@ static bool needs_stop(const char *directory)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     struct vm vm;
-    TEXT(ignored, 1); // if the VM runs, its stop reports the cause
+    struct vm_runner runner;
+    TEXT(ignored, 1); // in doubt it is stopped, which reports the cause
     if (!vm_load(&vm, directory, &ignored))
-        return vm_find(&vm, directory, &ignored) && is_running(&vm);
+        return !power_find_runner(directory, &runner, &ignored) || runner.is_running;
     bool is_needed = is_running(&vm) || !protection_open(&protection, &vm, &ignored) ||
                      (protection.resource != NULL &&
                       resources_wants_running(&protection.cib, protection.resource));
@@ -121,39 +140,61 @@ static bool needs_stop(const char *directory)
     return is_needed;
 }
 
-static void begin_stop(const struct site *site, const char *path, bool is_forced,
-                       struct plan_child *child)
+static bool stop(struct vm *vm, void *wish, const struct remarks *remarks, struct text *why)
 {
-    const char *timeout = is_forced ? NULL : site->plan->shutdown_timeout;
-    const char *option = is_forced ? "--force" : timeout != NULL ? "--timeout" : NULL;
-    plan_child_begin(child, CHILD_ARGUMENTS("lunvm", "stop", path, option, timeout), CHILD_NOTHING);
+    return stop_run(vm, wish, remarks, why);
+}
+
+bool power_off_clone(const char *directory, struct text *why)
+{
+    struct stop_wish wish = {.powers_off = true, .skips_ha = true};
+    return subcommand_run(&(struct subcommand){"stop", directory, .work = stop, .context = &wish},
+                          why);
+}
+
+struct stopping {
+    char path[PATH_MAX];
+    struct subcommand subcommand;
+    struct subcommand_child child;
+    bool has_begun;
+};
+
+static bool fail_to_stop(const struct text *problem, struct text *why)
+{
+    text_fail(why, problem->code, "%s%s", why->length > 0 ? ". " : "", problem->bytes);
+    return false;
 }
 
 static bool stop_together(const struct site *site, size_t first, size_t end, bool is_forced,
                           struct text *why)
 {
-    struct plan_child children[STOPS_AT_ONCE] = {0};
-    char path[PATH_MAX];
-    size_t failures = 0;
-    for (size_t i = first; i < end; i++) {
-        site_path(site, &site->plan->members[i], path);
-        if (site->plan->members[i].is_vm && !site->plan->members[i].is_lost && needs_stop(path))
-            begin_stop(site, path, is_forced, &children[i - first]);
-    }
-    for (size_t i = first; i < end; i++) {
-        const struct plan_member *member = &site->plan->members[i];
+    CLEANUP_FREE struct stopping *all = memory_new(STOPS_AT_ONCE * sizeof(*all));
+    const struct plan_member *members = site->plan->members + first;
+    struct stop_wish wish = {.shuts_down = !is_forced,
+                             .timeout_ms = site->plan->shutdown_timeout_ms,
+                             .powers_off = is_forced};
+    bool is_done = true;
+    for (size_t i = 0; i < end - first; i++) {
         TEXT(problem, PLAN_WHY_BYTES);
-        if (children[i - first].name == NULL)
+        site_path(site, &members[i], all[i].path);
+        if (!members[i].is_vm || members[i].is_lost || !needs_stop(all[i].path))
             continue;
-        site_path(site, member, path);
-        if (plan_child_end(&children[i - first], &problem) == 0 || !needs_stop(path)) {
-            site_say(site, "%s: %s", member->name, is_forced ? "powered off" : "shut down");
-        } else {
-            text_fail(why, problem.code, "%s%s", why->length > 0 ? ". " : "", problem.bytes);
-            failures++;
-        }
+        all[i].subcommand =
+            (struct subcommand){"stop", all[i].path, .work = stop, .context = &wish};
+        all[i].has_begun = subcommand_begin(&all[i].child, &all[i].subcommand, &problem);
+        if (!all[i].has_begun)
+            is_done = fail_to_stop(&problem, why);
     }
-    return failures == 0;
+    for (size_t i = 0; i < end - first; i++) {
+        TEXT(problem, PLAN_WHY_BYTES);
+        if (!all[i].has_begun)
+            continue;
+        if (subcommand_end(&all[i].child, &problem) || !needs_stop(all[i].path))
+            site_say(site, "%s: %s", members[i].name, is_forced ? "powered off" : "shut down");
+        else
+            is_done = fail_to_stop(&problem, why);
+    }
+    return is_done;
 }
 
 bool power_stop_in_order(const struct site *site, bool is_forced, struct text *why)

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Starts and stops a plan's VMs in its order, with `lunvm start` and `lunvm stop`.
+// Starts and stops a plan's VMs in its order.
 #pragma once
 
 #include "hypervisor/manage/plan/site.h"
 
 struct paths;
+struct vm_runner;
+
+// Who runs the VM in that directory, which need not exist. False with a sentence in `why`.
+bool power_find_runner(const char *directory, struct vm_runner *runner, struct text *why);
 
 // Starts one VM. Returning false does not keep the others from starting.
 typedef bool power_starter(const struct site *site, const struct plan_member *member,
@@ -24,3 +28,5 @@ power_starter power_prepare;
 // Shuts the VMs of this site down, the last group first and those of one group together. Pacemaker
 // then keeps them off. With `is_forced` they are powered off.
 bool power_stop_in_order(const struct site *site, bool is_forced, struct text *why);
+// Powers off a VM that Pacemaker does not know.
+bool power_off_clone(const char *directory, struct text *why);

@@ -48,19 +48,25 @@ static void clone_path(const struct site *site, const struct plan_member *member
 // --- cleaning up ---------------------------------------------------------------------------------
 
 // A clone whose start was interrupted may not answer at once.
-static bool remove_vm(const char *path, bool keeps_files, struct text *why)
+static bool remove_vm(const char *path, bool is_urgent, bool keeps_files, struct text *why)
 {
     struct vm vm;
     TEXT(problem, PLAN_WHY_BYTES);
-    if (!vm_load(&vm, path, &problem))
-        return true;
+    struct vm_runner runner;
+    if (!vm_load(&vm, path, &problem)) { // it may not have been made, or only in part
+        if (is_urgent) // a fail-over must not wait for it, and its bridges go in any case
+            return true;
+        bool is_known = power_find_runner(path, &runner, why);
+        if (runner.is_running)
+            text_fail(why, problem.code, "cannot power off a clone of the test: %s", problem.bytes);
+        return is_known && !runner.is_running;
+    }
     bool is_off = false;
     for (int i = 0; i < STOP_TRIES && !is_off; i++) {
         TEXT(ignored, 1); // the lock decides whether it is off, and gives the reason
         text_init(&problem, problem.bytes, problem.capacity);
         is_off = vm_lock(&vm, &problem);
-        if (!is_off &&
-            !plan_child_run(CHILD_ARGUMENTS("lunvm", "stop", path, "--force", "--no-ha"), &ignored))
+        if (!is_off && !power_off_clone(path, &ignored))
             usleep(STOP_REST_US);
     }
     if (is_off)
@@ -86,7 +92,7 @@ static bool clean(const struct site *site, bool is_urgent, struct text *why)
         return false;
     for (size_t i = site->plan->member_count; exists && i > 0; i--) {
         clone_path(site, &site->plan->members[i - 1], path);
-        if (site->plan->members[i - 1].is_vm && !remove_vm(path, keeps_files, why))
+        if (site->plan->members[i - 1].is_vm && !remove_vm(path, is_urgent, keeps_files, why))
             return false;
     }
     if (!isolation_remove_bridges(site->name, why))
@@ -225,15 +231,13 @@ static bool start_clone(const struct site *site, const struct plan_member *membe
 static bool check_clone_runs(const struct site *site, const struct plan_member *member,
                              struct text *why)
 {
-    struct vm clone;
     struct vm_runner runner;
     char path[PATH_MAX];
     clone_path(site, member, path);
     if (vm_is_template(path))
         return true;
-    if (!vm_find(&clone, path, why))
+    if (!power_find_runner(path, &runner, why))
         return false;
-    vm_find_runner(&clone, &runner);
     if (!runner.is_running)
         text_add(why, "the clone of %s has stopped after its start", member->name);
     return runner.is_running;
@@ -274,11 +278,6 @@ static bool rehearse(const struct site *site, const char *check, struct text *wh
     return is_well && (check == NULL || run_check(site, check, why));
 }
 
-static void say_nothing(const char *sentence)
-{
-    (void)sentence;
-}
-
 // Shares the plan's lock, so the next command waits until this has cleaned up.
 _Noreturn static void guard(struct site site, int socket)
 {
@@ -288,7 +287,7 @@ _Noreturn static void guard(struct site site, int socket)
     setsid();
     for (int file = STDIN_FILENO; file <= STDERR_FILENO; file++)
         dup2(nothing, file);
-    site.print = say_nothing;
+    site.print = NULL;
     _exit(read(socket, &dismissal, 1) == 1 || rehearsal_clean(&site, &ignored) ? 0 : 1);
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes a plan to another volume of this site, with its replicas and directories. Its VMs have left
-// before (hypervisor/operations/empty.h).
+// before (hypervisor/operations/moving/empty.h).
 //
 //   this site    copies the members ──┬─────────────────── stores the plan ── removes the old ones
 //   other site                        └ stores the plan, redirects its jobs

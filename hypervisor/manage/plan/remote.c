@@ -69,6 +69,7 @@ static struct json_object *read_answer(const struct site *site, const char *host
         else if (json_object_is_type(message, json_type_object))
             answer = json_object_get(message);
     }
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see CLEANUP_FREE
     return answer;
 }
 

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_warning.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/manage/plan/members.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/record_volume.h"
@@ -44,12 +45,6 @@ static const struct layout stored_layout =
     LAYOUT(struct stored_plan, LAYOUT_MEMBER(struct stored_plan, site, LAYOUT_TEXT),
            LAYOUT_MEMBER(struct stored_plan, plan, LAYOUT_JSON, .is_required = true),
            LAYOUT_MEMBER(struct stored_plan, vms, LAYOUT_MAP, .item = &vm_layout));
-
-static bool fail(const char *path, struct text *why)
-{
-    text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
-    return false;
-}
 
 void site_init(struct site *site, const char *name, site_printer *print)
 {
@@ -123,12 +118,12 @@ static bool lock(struct site *site, const struct record *record, struct text *wh
     struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     site->lock = path_beneath_open(record->folder.descriptor, "lock", O_RDWR | O_CREAT, 0600);
     if (site->lock < 0)
-        return fail(site->folder, why);
+        return failure_of_errno(why, site->folder);
     for (int i = 0;; i++) {
         if (fcntl(site->lock, F_OFD_SETLK, &whole) == 0)
             return true;
         if (errno != EAGAIN && errno != EINTR)
-            return fail(site->folder, why);
+            return failure_of_errno(why, site->folder);
         if (i == LOCK_TRIES) {
             text_fail(why, CODE_BUSY, "another command is still working on the plan %s",
                       site->name);
@@ -263,7 +258,7 @@ bool site_remove(struct site *site, struct text *why)
     char name[NAME_MAX + 1];
     CLEANUP_CLOSE int parent = path_named_parent(site->folder, name);
     return (parent >= 0 && path_beneath_remove_tree(parent, name, NULL) == 0) ||
-           fail(site->folder, why);
+           failure_of_errno(why, site->folder);
 }
 
 // --- what the steps share ------------------------------------------------------------------------
@@ -291,7 +286,8 @@ void site_say(const struct site *site, const char *format, ...)
     va_start(arguments, format);
     text_add_arguments(&sentence, format, arguments);
     va_end(arguments);
-    site->print(sentence.bytes);
+    if (site->print != NULL)
+        site->print(sentence.bytes);
 }
 
 void site_warn(const struct site *site, const char *format, ...)
@@ -311,11 +307,11 @@ bool site_write_json(const char *path, struct json_object *value, struct text *w
     size_t length;
     const char *text = json_record_encode(value, JSON_C_TO_STRING_PRETTY, &length);
     if (text == NULL)
-        return fail(path, why);
+        return failure_of_errno(why, path);
     bool is_written =
         (new_file_open(&file, path) && draft_write(file.descriptor, text, length) == 0 &&
          new_file_publish(&file, true)) ||
-        fail(path, why);
+        failure_of_errno(why, path);
     new_file_close(&file);
     return is_written;
 }

@@ -27,8 +27,8 @@ struct site {
     enum plan_side side;
     const char *volume; // of site_take_on, or NULL
     char folder[PATH_MAX];
-    int lock; // -1: not held
-    site_printer *print;
+    int lock;            // -1: not held
+    site_printer *print; // may be NULL
 };
 
 // Makes `site` ready for the other functions, without a plan.

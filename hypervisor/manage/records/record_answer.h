@@ -20,7 +20,7 @@
 
 struct json_object;
 
-#define RECORD_REPORT "report.json" // of hypervisor/manage/alerts/survey.h
+#define RECORD_REPORT "report.json" // of hypervisor/manage/alerts/state/survey.h
 
 // An array of those of fs/protocol/promises/abilities.h, and of those that every host has; the
 // caller's.

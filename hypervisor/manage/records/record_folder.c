@@ -22,11 +22,6 @@ bool record_volume_is_usable(const char *volume)
     return health.state == MOUNT_RUNNING;
 }
 
-static int by_name(const void *one, const void *other)
-{
-    return strcmp(*(char *const *)one, *(char *const *)other);
-}
-
 bool record_volumes(struct paths *volumes)
 {
     CLEANUP_PATHS struct paths mounted = {.count = 0};
@@ -35,8 +30,7 @@ bool record_volumes(struct paths *volumes)
         if (record_volume_is_usable(mounted.each[i]))
             paths_add(volumes, mounted.each[i]);
     }
-    if (volumes->count > 1)
-        qsort((void *)volumes->each, volumes->count, sizeof(volumes->each[0]), by_name);
+    paths_sort(volumes);
     return volumes->count == mounted.count;
 }
 

@@ -6,41 +6,68 @@
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/stamp.h"
 #include "hypervisor/manage/recovery/steps.h"
 
-// Without an entry in its state, the job would leave the series alone and begin another (rule 108).
-static bool adopt_series(const struct recovery *recovery, struct backup_job *job,
-                         const struct lost_vm *vm, uint64_t number, struct text *why)
+// The manifest's series of this job and VM. Without one, the first.
+static void name_series(const struct recovery *recovery, const struct backup_job *job,
+                        const struct lost_vm *vm, struct job_series *own)
 {
-    SERIES(series);
-    TEXT(name, NAME_MAX + 1);
-    backup_job_name_series(job, vm->id.first, number, &name);
-    if (!series_open(&series, recovery->repository, name.bytes, false, why))
-        return false;
-    if (series_count(&series) == 0)
-        return true;
-    // Its catalog was lost with the volume, which is no news for the next run.
-    if (recovery->repository->type == &restic_repository &&
-        !(series_lock(&series, true, why) && series_save(&series, why)))
-        return false;
-    struct job_series *own = layout_list_add(&job->state.series, &job_series_layout);
+    own->number = 1;
+    for (const struct lost_backup *backup = vm->backups; backup < vm->backups + vm->count;
+         backup++) {
+        if (backup->is_own && strncmp(backup->series, job->settings.id, PLACE_ID_BYTES - 1) == 0 &&
+            strcmp(backup->source->repository.place.name, job->settings.place) == 0)
+            own->number = recovery_find_series(recovery, backup->source, backup->series)->number;
+    }
     text_copy(own->vm_id, sizeof(own->vm_id), vm->id.text);
     text_copy(own->place, sizeof(own->place), job->settings.place);
-    text_copy(own->newest, sizeof(own->newest), json_text(series_newest(&series), "id"));
-    own->number = number;
-    return true;
 }
 
-static uint64_t find_number(const struct manifest *manifest, const struct backup_job *job,
-                            const struct lost_vm *vm)
+static bool is_in_data(const struct lost_vm *vm, const char *backup)
 {
-    for (size_t i = 0; i < manifest->series.count; i++) {
-        const struct manifest_series *series = manifest_series_at(manifest, i);
-        if (strcmp(series->vm_id, vm->id.text) == 0 &&
-            strncmp(series->id, job->settings.id, PLACE_ID_BYTES - 1) == 0)
-            return series->number;
+    for (size_t i = 0; i < vm->count; i++) {
+        if (strcmp(vm->backups[i].id, backup) == 0)
+            return vm->backups[i].stamp <= vm->data_stamp;
     }
-    return 1;
+    return false;
+}
+
+// The job continues only a series whose newest backup its state names, and otherwise begins another
+// (rule 108). So it never expires a backup that is newer than the VM's data, or one in a place that
+// could not be read.
+static bool adopt_series(struct recovery *recovery, struct backup_job *job,
+                         const struct lost_vm *vm, struct text *why)
+{
+    struct source *source = recovery_find_source(recovery, job->settings.place);
+    struct job_series *own = backup_job_find_series(job, vm->id.text);
+    SERIES(series);
+    TEXT(name, NAME_MAX + 1);
+    if (own != NULL && own->newest[0] != '\0')
+        return true;
+    own = own ?: layout_list_add(&job->state.series, &job_series_layout);
+    name_series(recovery, job, vm, own);
+    if (source == NULL)
+        return true;
+    backup_job_name_series(job, vm->id.first, own->number, &name);
+    struct repository *repository = &source->repository;
+    if (repository->place.append_only && repository->type == &share_repository &&
+        !repository->keeps_catalogs_apart) {
+        repository->keeps_catalogs_apart = true;
+        if (!repository_open_catalogs(repository, &repository->catalogs, REPOSITORY_USE, why))
+            return false;
+    }
+    if (!series_open(&series, repository, name.bytes, false, why))
+        return false;
+    if (!is_in_data(vm, json_text(series_newest(&series), "id")))
+        return true;
+    // Its catalog was lost with the volume, which is no news for the next run.
+    if ((repository->type == &restic_repository || repository->keeps_catalogs_apart) &&
+        !(series_lock(&series, true, why) && series_save(&series, why)))
+        return false;
+    text_copy(own->newest, sizeof(own->newest), json_text(series_newest(&series), "id"));
+    ledger_add(recovery, "series", name.bytes);
+    return true;
 }
 
 static void add_once(struct paths *all, const char *text)
@@ -49,18 +76,17 @@ static void add_once(struct paths *all, const char *text)
         paths_add(all, text);
 }
 
-static bool adopt_all(const struct recovery *recovery, struct backup_job *job, struct text *why)
+static bool adopt_all(struct recovery *recovery, struct backup_job *job, struct text *why)
 {
     const struct manifest *manifest = &recovery->manifest;
     if (strcmp(recovery->generation.cluster, job->record.store_id) != 0)
         add_once(&job->state.predecessors, recovery->generation.cluster);
     for (size_t i = 0; i < manifest->predecessors.count; i++)
         add_once(&job->state.predecessors, manifest->predecessors.each[i]);
+    if (recovery->count > 0) // this cluster's backups come after all of the lost one
+        stamp_next(recovery->vms[0].stamp);
     for (const struct lost_vm *vm = recovery->vms; vm < recovery->vms + recovery->count; vm++) {
-        // Backups of a stale VM would displace the original's last ones.
-        if (vm->exists && !vm->is_stale && strcmp(job->settings.place, manifest->place) == 0 &&
-            backup_job_find_series(job, vm->id.text) == NULL &&
-            !adopt_series(recovery, job, vm, find_number(manifest, job, vm), why))
+        if (vm->exists && !vm->is_library && !adopt_series(recovery, job, vm, why))
             return false;
     }
     return backup_job_save_state(job, why);
@@ -87,7 +113,7 @@ static void follow_volumes(const struct recovery *recovery, struct job_settings 
     }
 }
 
-static bool complete(const struct recovery *recovery, struct backup_job *job, struct text *why)
+static bool complete(struct recovery *recovery, struct backup_job *job, struct text *why)
 {
     const struct record *record = &job->record;
     CLEANUP_CLOSE int lock =
@@ -99,14 +125,15 @@ static bool complete(const struct recovery *recovery, struct backup_job *job, st
 }
 
 // The state comes first, because a host may run the job as soon as its settings are there.
-bool recovery_take_over_job(const struct recovery *recovery, struct json_object *entry,
-                            struct text *why)
+bool recovery_take_over_job(struct recovery *recovery, struct json_object *entry, struct text *why)
 {
     BACKUP_JOB(job);
     if (!record_take_any(&job.record, &backup_job_records, json_text(entry, "name"), why))
         return false;
     if (job.record.value != NULL)
         return complete(recovery, &job, why);
+    if (ledger_has(recovery, backup_job_records.folder, job.record.name))
+        return true;
     job.record.value = json_object_get(json_object_object_get(entry, "value"));
     if (!backup_job_decode(&job, why))
         return false;
@@ -115,6 +142,7 @@ bool recovery_take_over_job(const struct recovery *recovery, struct json_object 
     if (!backup_job_make_files(&job, why) || !adopt_all(recovery, &job, why) ||
         !backup_job_store(&job, why))
         return false;
+    ledger_add(recovery, backup_job_records.folder, job.record.name);
     recovery_tell(recovery->wish->place.say, "restored the backup job %s", job.record.name);
     return true;
 }

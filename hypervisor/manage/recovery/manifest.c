@@ -6,6 +6,7 @@
 #include "base/host/mount_type.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/library.h"
 #include "hypervisor/manage/backup/selection.h"
 #include "hypervisor/manage/recovery/generations.h"
 #include "hypervisor/manage/recovery/secrets.h"
@@ -15,26 +16,29 @@
 #define SERIES(...) LAYOUT_MEMBER(struct manifest_series, __VA_ARGS__)
 #define MEMBER(...) LAYOUT_MEMBER(struct manifest, __VA_ARGS__)
 
-enum { SIZE_STEP_MIN = 64 << 20, SIZE_STEPS = 32 };
-
 static const struct layout series_layout =
     LAYOUT(struct manifest_series, SERIES(id, LAYOUT_TEXT, .is_required = true),
            SERIES(vm_id, LAYOUT_TEXT), SERIES(number, LAYOUT_NUMBER), SERIES(active, LAYOUT_FLAG),
-           SERIES(restored_bytes, LAYOUT_NUMBER));
+           SERIES(restored_bytes, LAYOUT_NUMBER), SERIES(place, LAYOUT_TEXT),
+           SERIES(newest, LAYOUT_TEXT), SERIES(restic_id, LAYOUT_TEXT));
 
 const struct layout manifest_layout =
     LAYOUT(struct manifest, MEMBER(place, LAYOUT_TEXT), MEMBER(volumes, LAYOUT_TEXTS),
            MEMBER(predecessors, LAYOUT_TEXTS), MEMBER(vms, LAYOUT_LIST, .item = &job_named_layout),
            MEMBER(series, LAYOUT_LIST, .item = &series_layout),
+           MEMBER(elsewhere, LAYOUT_LIST, .item = &series_layout), MEMBER(devices, LAYOUT_TEXTS),
+           LAYOUT_NAMED("serial", struct manifest, lineage.serial, LAYOUT_NUMBER),
+           LAYOUT_NAMED("steps", struct manifest, lineage.steps, LAYOUT_STRING),
            MEMBER(settings, LAYOUT_JSON, .is_required = true), MEMBER(omissions, LAYOUT_TEXTS));
 
-// A VM on a volume that this host lacks must not pass for a deleted one.
+// Neither a library nor a VM on a volume that this host lacks may pass for a deleted VM.
 static void add_unseen_vms(struct manifest *manifest, const struct backup_job *job)
 {
     for (size_t i = 0; i < job->state.vms.count; i++) {
         const struct job_vm *vm = job_vm_at(&job->state.vms, i);
         if (job_vm_find_same(&manifest->vms, vm) != NULL ||
-            mount_type_is_below_volume(vm->directory))
+            (mount_type_is_below_volume(vm->directory) &&
+             !library_is_stand_in(vm->directory, NULL)))
             continue;
         struct job_vm *entry = layout_list_add(&manifest->vms, &job_named_layout);
         text_copy(entry->id, sizeof(entry->id), vm->id);
@@ -49,9 +53,13 @@ static void add_series(struct manifest *manifest, const struct backup_job *job,
     const struct job_vm *vm = job_vm_find(&manifest->vms, own->vm_id);
     const struct job_vm *result = job_vm_find(&job->state.vms, own->vm_id);
     struct text name;
-    if (vm == NULL || own->newest[0] == '\0' || strcmp(own->place, manifest->place) != 0)
+    if (vm == NULL || own->newest[0] == '\0')
         return;
-    struct manifest_series *series = layout_list_add(&manifest->series, &series_layout);
+    bool is_here = strcmp(own->place, manifest->place) == 0;
+    struct manifest_series *series =
+        layout_list_add(is_here ? &manifest->series : &manifest->elsewhere, &series_layout);
+    text_copy(series->place, sizeof(series->place), own->place);
+    text_copy(series->newest, sizeof(series->newest), own->newest);
     text_init(&name, series->id, sizeof(series->id));
     backup_job_name_series(job, vm->identity, own->number, &name);
     text_copy(series->vm_id, sizeof(series->vm_id), vm->id);
@@ -105,22 +113,25 @@ static bool collect(struct manifest *manifest, const struct repository *reposito
         if (!add_job(manifest, jobs.each[i], why))
             return false;
     }
+    for (size_t i = 0; i < manifest->series.count; i++) {
+        struct manifest_series *series = manifest_series_at(manifest, i);
+        struct json_object *backups = json_object_object_get(repository->series, series->id);
+        text_copy(series->restic_id, sizeof(series->restic_id),
+                  json_text(json_object_object_get(backups, series->newest), "restic_id"));
+    }
     return true;
 }
 
-// Sizes change with every run, so only their sum counts, in steps of 3 to 6 %.
-static void digest(const struct manifest *manifest, struct generation *next)
+// They differ between hosts, and so are no reason for a new generation.
+static void add_devices(struct json_object *value)
 {
-    CLEANUP_JSON struct json_object *value = layout_write(&manifest_layout, manifest);
-    uint64_t bytes = 0, step = SIZE_STEP_MIN;
-    for (size_t i = 0; i < manifest->series.count; i++) {
-        bytes += manifest_series_at(manifest, i)->restored_bytes;
-        json_object_object_del(json_element(value, "series", i), "restored_bytes");
+    struct json_object *devices = json_add_array(value, "devices");
+    MOUNT_TABLE(table);
+    mount_table_open(&table, MOUNT_TABLE_OWN);
+    for (const struct mount_entry *entry; (entry = mount_table_next(&table)) != NULL;) {
+        if (mount_entry_is_lunfs(entry) && entry->is_whole)
+            json_append_text(devices, entry->source);
     }
-    while (bytes / step > SIZE_STEPS)
-        step *= 2;
-    json_add_number(value, "bytes", bytes - bytes % step);
-    generation_digest(value, next->digest);
 }
 
 static bool add_generation(struct repository *repository, const struct manifest *manifest,
@@ -136,7 +147,8 @@ static bool add_generation(struct repository *repository, const struct manifest 
     text_init(&predecessors, next.predecessors, sizeof(next.predecessors));
     for (size_t i = 0; i < manifest->predecessors.count; i++)
         text_add(&predecessors, "%s ", manifest->predecessors.each[i]);
-    digest(manifest, &next);
+    generation_digest(value, next.digest);
+    add_devices(value);
     return generations_add(repository, &next, value, why);
 }
 

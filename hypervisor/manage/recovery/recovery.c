@@ -40,9 +40,11 @@ static void restore_settings(struct recovery *recovery)
                                           .say = wish->place.say};
     TEXT(why, STORE_WHY_BYTES);
     // The VMs have taken hours, in which this cluster may have got settings of its own.
-    if (!recovery_plan_settings(recovery, &why) ||
-        !settings_restore(wish->place.where, recovery->manifest.settings, &how,
-                          wish->skips_ha || !wish->takes_over, &why)) {
+    bool is_complete = recovery_plan_settings(recovery, &why) &&
+                       settings_restore("the backup", recovery->manifest.settings, &how,
+                                        wish->skips_ha || !wish->takes_over, &why);
+    recovery_note_settings(recovery, is_complete);
+    if (!is_complete) {
         wish->place.warn(why.bytes);
         recovery->failed_count++;
     }
@@ -84,32 +86,48 @@ static bool conclude(const struct recovery *recovery, struct text *why)
 static bool recover(struct recovery *recovery, struct text *why)
 {
     bool writes = !recovery->wish->is_dry_run;
-    if (!recovery_open_source(recovery, why) || !recovery_read_volumes(recovery, why))
+    if (!recovery_choose_history(recovery, why) || !recovery_check_sources(recovery, why) ||
+        !recovery_read_volumes(recovery, why))
         return false;
-    CLEANUP_CLOSE int lock = writes ? lock_recovery(recovery->repository->place.volume, why) : -1;
+    CLEANUP_CLOSE int lock = writes ? lock_recovery(recovery->home, why) : -1;
     recovery_map_settings(recovery);
-    if ((writes && lock < 0) || !recovery_plan_settings(recovery, why) ||
-        !recovery_plan_vms(recovery, why) || !recovery_check_space(recovery, why))
+    if ((writes && lock < 0) || !ledger_load(recovery, why) ||
+        !recovery_plan_settings(recovery, why) || !recovery_plan_vms(recovery, why) ||
+        !recovery_check_space(recovery, why))
         return false;
-    for (size_t i = 0; i < recovery->count; i++) {
-        if (recovery->vms[i].exists)
-            recovery_check_rehearsed(recovery, &recovery->vms[i]);
-        if (recovery->vms[i].is_wanted)
-            recovery_restore_vm(recovery, &recovery->vms[i]);
+    for (struct lost_vm *vm = recovery->vms; vm < recovery->vms + recovery->count; vm++) {
+        if (vm->exists)
+            recovery_check_age(recovery, vm);
+        if (vm->is_wanted)
+            recovery_restore_vm(recovery, vm);
+        if (vm->exists && !ledger_save(recovery, why))
+            return false;
     }
     if (writes && recovery->manifest.settings != NULL)
         restore_settings(recovery);
-    return conclude(recovery, why);
+    for (size_t i = 0; i < recovery->count; i++) {
+        if (recovery->vms[i].is_wanted && recovery->vms[i].exists && !recovery->vms[i].is_library)
+            recovery_check_start(recovery, &recovery->vms[i]);
+    }
+    return ledger_save(recovery, why) && conclude(recovery, why);
 }
 
 bool recovery_run(const struct recovery_wish *wish, struct text *why)
 {
-    REPOSITORY(repository);
     struct recovery recovery = {
-        .wish = wish, .repository = &repository, .jobs = json_object_new_array()};
-    bool is_done = recover(&recovery, why);
-    for (size_t i = 0; i < recovery.count; i++)
+        .wish = wish, .is_exact = wish->is_exact, .jobs = json_object_new_array()};
+    bool is_done = recovery_open_given(&recovery, why);
+    if (is_done && wish->only_lists)
+        recovery_list_generations(&recovery);
+    else if (is_done)
+        is_done = recover(&recovery, why);
+    for (size_t i = 0; i < recovery.count; i++) {
         free(recovery.vms[i].backups);
+        free(recovery.vms[i].obstacle);
+    }
+    recovery_close_sources(&recovery);
+    kit_release(&recovery.kit);
+    layout_release(&ledger_layout, &recovery.ledger);
     free(recovery.vms);
     json_object_put(recovery.jobs);
     paths_deinit(&recovery.mounted);

@@ -17,6 +17,19 @@ static void omit(struct paths *omissions, const char *noun, const char *name, co
     paths_add(omissions, sentence.bytes);
 }
 
+bool secrets_forget_place(struct paths *omissions, const char *name)
+{
+    TEXT(words, SENTENCE_BYTES);
+    text_add(&words, "the secret of the place %s;", name);
+    for (size_t i = 0; i < omissions->count; i++) {
+        if (strstr(omissions->each[i], words.bytes) != NULL) {
+            paths_remove(omissions, omissions->each[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
 // Any other text may be a secret, also one that a later release has added.
 static bool has_only(struct json_object *object, const char *harmless)
 {
@@ -74,7 +87,8 @@ void secrets_remove(struct json_object *file, struct paths *omissions)
             remove_destinations(json_object_object_get(value, kind->entries), omissions);
         if (kind == &people_records)
             remove_second_factors(json_object_object_get(value, "users"), omissions);
-        if (kind != &place_records || has_only(value, " kind path id hosts user ssh_config "))
+        if (kind != &place_records ||
+            has_only(value, " kind path id append_only hosts user ssh_config "))
             continue;
         text_add(&remedy, "its jobs fail until you also recover from %s, with its key",
                  json_text(value, "path"));

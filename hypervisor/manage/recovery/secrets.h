@@ -4,9 +4,13 @@
 // users are disabled. Hashes of passwords and tokens stay.
 #pragma once
 
+#include <stdbool.h>
+
 struct json_object;
 struct paths;
 
 // `file` is of settings_collect. `omissions` gets a sentence for each, with what to do after a
 // recovery.
 void secrets_remove(struct json_object *file, struct paths *omissions);
+// Removes the sentence about that place, whose key is known after all. False if there is none.
+bool secrets_forget_place(struct paths *omissions, const char *name);

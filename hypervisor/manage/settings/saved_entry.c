@@ -42,21 +42,12 @@ struct json_object *saved_entry_make(struct json_object *row, const char *id,
 
 // --- checking ------------------------------------------------------------------------------------
 
-static bool has_type(struct json_object *value, json_type type)
-{
-    for (size_t i = 0; i < json_length(value); i++) {
-        if (!json_object_is_type(json_at(value, i), json_type_string))
-            return false;
-    }
-    return json_object_is_type(value, type);
-}
-
 static const struct saved_member *find_fault(struct json_object *entry,
                                              const struct saved_member *members)
 {
     for (const struct saved_member *member = members; member->name != NULL; member++) {
         struct json_object *value = value_of(entry, member);
-        if (value == NULL ? member->is_required : !has_type(value, member->type))
+        if (value == NULL ? member->is_required : !json_object_is_type(value, member->type))
             return member;
     }
     return NULL;
@@ -92,49 +83,28 @@ bool saved_entries_check(struct json_object *entries, const char *noun,
 
 // --- restoring -----------------------------------------------------------------------------------
 
-static bool has_items_of(struct json_object *one, struct json_object *other)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < json_length(other); i++) {
-        for (size_t k = 0; k < json_length(one); k++)
-            count += json_object_equal(json_at(one, k), json_at(other, i)) != 0;
-    }
-    return count == json_length(other) && count == json_length(one);
-}
-
 bool saved_entry_is_same(struct json_object *saved, struct json_object *present,
                          const struct saved_member *members)
 {
     for (const struct saved_member *member = members; member->name != NULL; member++) {
         struct json_object *wanted = value_of(saved, member), *found = value_of(present, member);
-        if (wanted != NULL && !(member->type == json_type_array ? has_items_of(wanted, found)
-                                                                : json_object_equal(wanted, found)))
+        if (wanted != NULL && !json_object_equal(wanted, found))
             return false;
     }
     return present != NULL;
-}
-
-static void add_option(struct paths *arguments, const struct saved_member *member,
-                       const char *value)
-{
-    TEXT(word, 2 * PATH_MAX);
-    text_add(&word, "--%s=%s%s", member->option, value, member->unit != NULL ? member->unit : "");
-    paths_add(arguments, word.bytes);
 }
 
 void saved_entry_add_options(struct json_object *entry, const struct saved_member *members,
                              struct paths *arguments)
 {
     for (const struct saved_member *member = members; member->name != NULL; member++) {
-        struct json_object *value = value_of(entry, member);
+        const char *value = json_object_get_string(value_of(entry, member));
+        TEXT(word, 2 * PATH_MAX);
         if (value == NULL || member->option == NULL)
             continue;
-        if (member->type != json_type_array)
-            add_option(arguments, member, json_object_get_string(value));
-        else if (json_length(value) == 0)
-            add_option(arguments, member, "none");
-        for (size_t i = 0; i < json_length(value); i++)
-            add_option(arguments, member, json_object_get_string(json_at(value, i)));
+        text_add(&word, "--%s=%s%s", member->option, value,
+                 member->unit != NULL ? member->unit : "");
+        paths_add(arguments, word.bytes);
     }
 }
 
@@ -181,15 +151,14 @@ bool saved_directory_is_vm(const char *directory)
     return access(path.bytes, F_OK) == 0;
 }
 
-bool restoring_locate(struct restoring *restoring, struct json_object *entry, const char *subject,
-                      char directory[PATH_MAX])
+bool restoring_locate(struct restoring *restoring, const char *saved_id, const char *last,
+                      const char *subject, char directory[PATH_MAX])
 {
-    const char *last = json_text(entry, "directory");
     char id[PERSISTENT_ID_BYTES];
     struct persistent_id found;
     TEXT(why, STORE_WHY_BYTES);
     text_copy(directory, PATH_MAX, last);
-    if (!persistent_id_parse(json_text(entry, "id"), id)) {
+    if (!persistent_id_parse(saved_id, id)) {
         if (access(last, F_OK) == 0 && !saved_directory_is_vm(last))
             return true;
         restoring_say(restoring, "left out %s: that directory is gone, or is a VM now", subject);

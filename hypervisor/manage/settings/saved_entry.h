@@ -14,7 +14,7 @@ struct text;
 
 struct saved_member {
     const char *name; // NULL ends a table
-    json_type type;   // an array has texts
+    json_type type;
     const char *option, *unit;
     bool is_required;
 };
@@ -47,9 +47,10 @@ void restoring_say(const struct restoring *restoring, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void restoring_warn(struct restoring *restoring, const char *warning);
 void restoring_fail(struct restoring *restoring, const char *subject, const struct text *why);
-// Where the entry's VM or directory is now. Otherwise it has said why `subject` is left out.
-bool restoring_locate(struct restoring *restoring, struct json_object *entry, const char *subject,
-                      char directory[PATH_MAX]);
+// Where the VM with that ID, or without one the directory `last`, is now. Otherwise it has said why
+// `subject` is left out.
+bool restoring_locate(struct restoring *restoring, const char *saved_id, const char *last,
+                      const char *subject, char directory[PATH_MAX]);
 // Runs the command `words` with further arguments, which may be NULL. False with a sentence in
 // `why`.
 bool restoring_run(struct restoring *restoring, const char *const *words,

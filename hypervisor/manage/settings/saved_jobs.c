@@ -76,14 +76,19 @@ static struct json_object *list_replication(struct text *why)
 bool saved_jobs_collect(struct json_object *saved, struct text *why)
 {
     CLEANUP_JSON struct json_object *schedules = list_schedules(why);
-    CLEANUP_JSON struct json_object *jobs = schedules != NULL ? list_replication(why) : NULL;
     struct json_object *entries = json_add_array(saved, "schedules");
     for (size_t i = 0; i < json_length(schedules); i++) {
         struct json_object *row = json_at(schedules, i);
         json_object_array_add(entries,
                               saved_entry_make(row, json_text(row, "id"), schedule_members));
     }
-    entries = json_add_array(saved, "replication");
+    return schedules != NULL && saved_replication_collect(saved, why);
+}
+
+bool saved_replication_collect(struct json_object *saved, struct text *why)
+{
+    CLEANUP_JSON struct json_object *jobs = list_replication(why);
+    struct json_object *entries = json_add_array(saved, "replication");
     for (size_t i = 0; i < json_length(jobs); i++) {
         struct json_object *row = json_at(jobs, i);
         if (has_text(row, "role", "primary") && !has_text(row, "target", ""))
@@ -121,12 +126,12 @@ static struct json_object *find_present(struct json_object *rows, struct json_ob
 }
 
 // One that has not yet followed its VM would get a second beside it.
-static bool gather(struct restoring *restoring, const char *command, struct json_object *present,
-                   const char *directory, struct text *why)
+static bool gather(struct restoring *restoring, struct json_object *present, const char *directory,
+                   struct text *why)
 {
     return present == NULL || has_text(present, "directory", directory) ||
-           restoring_run(restoring, CHILD_ARGUMENTS("lunfs", command, "follow", directory), NULL,
-                         why);
+           restoring_run(restoring, CHILD_ARGUMENTS("lunfs", "replicate", "follow", directory),
+                         NULL, why);
 }
 
 static bool keep_present(const struct restoring *restoring, struct json_object *present,
@@ -147,15 +152,15 @@ static void restore_schedule(struct json_object *entry, struct json_object *rows
     TEXT(subject, 2 * PATH_MAX);
     TEXT(why, STORE_WHY_BYTES);
     text_add(&subject, "the snapshot schedule %.40s of %s", name, json_text(entry, "directory"));
-    if (!restoring_locate(restoring, entry, subject.bytes, directory))
+    if (!restoring_locate(restoring, json_text(entry, "id"), json_text(entry, "directory"),
+                          subject.bytes, directory))
         return;
     struct json_object *present = find_present(rows, entry, directory, name);
     if (saved_entry_is_same(entry, present, schedule_members) ||
         keep_present(restoring, present, subject.bytes))
         return;
     saved_entry_add_options(entry, schedule_members, &arguments);
-    if (gather(restoring, "schedule", present, directory, &why) &&
-        restoring_run(restoring, CHILD_ARGUMENTS("lunfs", "schedule", "add", directory), &arguments,
+    if (restoring_run(restoring, CHILD_ARGUMENTS("lunfs", "schedule", "add", directory), &arguments,
                       &why))
         restoring_say(restoring, "restored the snapshot schedule %s of %s", name, directory);
     else
@@ -171,7 +176,8 @@ static void restore_job(struct json_object *entry, struct json_object *rows,
     TEXT(subject, 2 * PATH_MAX);
     TEXT(why, STORE_WHY_BYTES);
     text_add(&subject, "the replication of %s", json_text(entry, "directory"));
-    if (!restoring_locate(restoring, entry, subject.bytes, directory))
+    if (!restoring_locate(restoring, json_text(entry, "id"), json_text(entry, "directory"),
+                          subject.bytes, directory))
         return;
     struct json_object *present = find_present(rows, entry, directory, NULL);
     if (present != NULL &&
@@ -188,7 +194,7 @@ static void restore_job(struct json_object *entry, struct json_object *rows,
     paths_add(&arguments, "--");
     paths_add(&arguments, directory);
     paths_add(&arguments, target);
-    if (gather(restoring, "replicate", present, directory, &why) &&
+    if (gather(restoring, present, directory, &why) &&
         restoring_run(restoring, CHILD_ARGUMENTS("lunfs", "replicate", "add"), &arguments, &why))
         restoring_say(restoring, "restored the replication of %s to %s%s", directory, target,
                       present != NULL ? ""

@@ -6,6 +6,7 @@
 
 // False with a sentence in `why`.
 bool saved_jobs_collect(struct json_object *saved, struct text *why);
+bool saved_replication_collect(struct json_object *saved, struct text *why);
 // Leaves only those of the VM with this ID.
 void saved_jobs_select(struct json_object *saved, const char *id);
 // False with a phrase in `problem`.

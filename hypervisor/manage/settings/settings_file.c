@@ -11,6 +11,7 @@
 #include "hypervisor/link/network.h"
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/backup/job.h"
+#include "hypervisor/manage/host/cpu_cluster.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/manage/settings/saved_jobs.h"
 #include "hypervisor/manage/settings/saved_protection.h"
@@ -24,10 +25,7 @@ enum { FILE_BYTES_MAX = 64000000, DEPTH_MAX = 16 };
 static bool check_reachable(struct text *why)
 {
     STORE(store);
-    bool is_usable = store_open(&store, why);
-    for (size_t i = 0; i < store.count && is_usable; i++)
-        is_usable = store_check_usable(&store.volumes[i], why);
-    return is_usable;
+    return store_open(&store, why) && store_check_all_usable(&store, why);
 }
 
 bool settings_file_save(const char *path, bool skips_ha, size_t *count, struct text *why)
@@ -86,6 +84,7 @@ static bool check_record(const struct record_kind *kind, struct json_object *val
         return network_of_record(value, &(struct network){0}, problem);
     const struct layout *layout = kind == &place_records        ? &place_layout
                                   : kind == &backup_job_records ? &job_settings_layout
+                                  : kind == &cpu_records        ? &cpu_cluster_layout
                                   : kind == &people_records     ? &user_list_layout
                                                                 : NULL;
     return layout == NULL || fits(layout, value, problem);
@@ -157,7 +156,7 @@ bool settings_restore(const char *path, struct json_object *file,
     saved_jobs_restore(others, &restoring);
     if (!skips_ha)
         saved_protection_restore(others, &restoring);
-    if (restoring_end(&restoring, why))
+    if (restoring_end(&restoring, why) && cpu_cluster_tend(why))
         return true;
     text_add(why, "; remove the cause, and repeat this command");
     return false;

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/engine/engine.h"
-#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -124,11 +124,15 @@ bool standby_fail_over(const struct vm *vm, struct text *why)
 
 bool standby_check_none(const struct vm *vm, const char *action, struct text *why)
 {
-    TEXT(ignored, 1); // a VM that is off or does not answer counts as having no standby
-    CLEANUP_JSON struct json_object *answer =
-        vm_tolerance_may_be_enabled(vm) ? standby_query(vm, &ignored) : NULL;
-    if (answer == NULL || standby_is_in_state(answer, "off"))
+    TEXT(problem, WHY_BYTES);
+    if (vm->lock >= 0 || !vm_tolerance_may_be_enabled(vm)) // only a stopped VM can be taken
         return true;
+    CLEANUP_JSON struct json_object *answer = standby_query(vm, &problem);
+    if (problem.code == CODE_VM_OFF || standby_is_in_state(answer, "off"))
+        return true;
+    if (answer == NULL)
+        return failure(why, problem.code, "%s; it may have a standby, so cannot %s", problem.bytes,
+                       action);
     text_fail(why, CODE_HAS_STANDBY,
               "%s: cannot %s while the VM has a standby; run `lunvm ft disable` first", vm->name,
               action);

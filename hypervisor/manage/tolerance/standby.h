@@ -32,6 +32,7 @@ bool standby_stop(const struct vm *vm, struct text *why);
 bool standby_fail_over(const struct vm *vm, struct text *why);
 
 // For a command that would do much before the supervisor refuses it. `action` follows "cannot".
+// Also fails if a fault-tolerant VM runs, and does not answer.
 bool standby_check_none(const struct vm *vm, const char *action, struct text *why);
 
 // For a host that shuts down, and is closed already: ends its standbys, but waits for one

@@ -106,9 +106,8 @@ static struct json_object *choose_informed(const void *context)
     CLEANUP_CIB struct cib cib = {.root = NULL};
     struct json_object *result = json_object_new_object();
     TEXT(why, WHY_BYTES);
-    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so no HA rule applies
-    cib_read(&cib, &ignored);
-    CLEANUP_INVENTORY struct inventory *inventory = inventory_read(&cib, &wish, &why);
+    CLEANUP_INVENTORY struct inventory *inventory =
+        cib_read_if_running(&cib, &why) ? inventory_read(&cib, &wish, &why) : NULL;
     int host = inventory != NULL
                    ? choose_from(inventory, search, resources_get_tolerance(&cib), &why)
                    : MODEL_NOWHERE;
@@ -120,18 +119,17 @@ static struct json_object *choose_informed(const void *context)
 
 // --- without the volumes -------------------------------------------------------------------------
 
-static uint64_t find_forbidden(const struct nodes *nodes, const struct vm *vm)
+static uint64_t find_forbidden(const struct cib *cib, const struct nodes *nodes,
+                               const struct vm *vm)
 {
-    CLEANUP_CIB struct cib cib = {.root = NULL};
     struct layout layout;
     uint64_t forbidden = 0;
-    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so no host is forbidden
-    if (!cib_read(&cib, &ignored) || resources_find_vm(&cib, vm->directory) == NULL)
+    if (cib->root == NULL || resources_find_vm(cib, vm->directory) == NULL)
         return 0;
     CLEANUP_HA_PLAN struct ha_plan plan;
-    ha_plan_init(&plan, &cib);
+    ha_plan_init(&plan, cib);
     ha_plan_layout(&plan, &layout);
-    size_t index = ha_plan_find_vm(&plan, resources_find_vm(&cib, vm->directory));
+    size_t index = ha_plan_find_vm(&plan, resources_find_vm(cib, vm->directory));
     for (int i = 0; i < (int)nodes->count; i++) {
         int host = ha_plan_find_host(&plan, nodes->each[i].name);
         if (host == MODEL_NOWHERE || plan.model.hosts[host].unusable != NULL ||
@@ -142,25 +140,24 @@ static uint64_t find_forbidden(const struct nodes *nodes, const struct vm *vm)
     return forbidden;
 }
 
-static bool has_admission_control(void)
-{
-    CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so as no admission control
-    return cib_read(&cib, &ignored) && resources_get_tolerance(&cib) > 0;
-}
-
 static int choose_blindly(const struct standby_search *search, struct text *why)
 {
     static struct nodes nodes;
     struct members members;
     struct vm_runner runner;
-    if (!nodes_read(&nodes, why))
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    if (!nodes_read(&nodes, why) || !cib_read_if_running(&cib, why))
         return MODEL_NOWHERE;
+    if (search->is_strict && resources_get_tolerance(&cib) > 0) {
+        text_fail(why, CODE_VOLUME_UNAVAILABLE,
+                  "admission control needs the VMs of all volumes, and one does not respond");
+        return MODEL_NOWHERE;
+    }
     members_read(&members);
     vm_find_runner(search->vm, &runner);
     unsigned primary = nodes_find_host(&nodes, runner.node),
              preferred = nodes_find_host(&nodes, search->preferred);
-    uint64_t hosts = members.online & ~search->excluded & ~find_forbidden(&nodes, search->vm);
+    uint64_t hosts = members.online & ~search->excluded & ~find_forbidden(&cib, &nodes, search->vm);
     if (primary != NODES_MAX)
         hosts &= ~model_host_bit((int)primary);
     if (preferred != NODES_MAX &&
@@ -190,11 +187,6 @@ int standby_host_choose(const struct standby_search *search, struct text *why)
 {
     CLEANUP_JSON struct json_object *result =
         are_volumes_usable() ? background_run(choose_informed, search, INVENTORY_MS) : NULL;
-    if (result == NULL && search->is_strict && has_admission_control()) {
-        text_fail(why, CODE_VOLUME_UNAVAILABLE,
-                  "admission control needs the VMs of all volumes, and one does not respond");
-        return MODEL_NOWHERE;
-    }
     if (result == NULL)
         return choose_blindly(search, why);
     if (json_signed(result, "host") == MODEL_NOWHERE)

@@ -15,6 +15,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/remarks.h"
 #include "hypervisor/manage/backup/backup_mark.h"
+#include "hypervisor/manage/backup/library.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/storage/restoring/backup_chain.h"
@@ -22,6 +23,7 @@
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/job/remains.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_labels.h"
 #include "hypervisor/vm/vm_uuid.h"
@@ -142,7 +144,7 @@ static bool make_from_chain(struct reading *reading, const char *name,
     char directory[PATH_MAX];
     struct text *why = reading->target.why;
     if (!resolve_new(name, directory, why) ||
-        !machine_directory_make(directory, read_into, reading, why))
+        !remains_make_directory(directory, read_into, reading, why))
         return false;
     command_event_note_vm(directory);
     report_chain(&reading->chain, reading->chain.damaged != NULL ? "salvaged" : "restored",
@@ -242,7 +244,7 @@ struct restoring {
     struct series *series;
     size_t last;
     struct backup_target *target;
-    bool is_copy;
+    bool is_copy, is_library;
 };
 
 static bool renew_identity(const char *partial, struct text *why)
@@ -267,7 +269,8 @@ static bool fill(void *context, const char *partial, struct text *why)
     struct backup_target *target = restoring->target;
     return backup_target_open(target, partial) &&
            series_restore(restoring->series, restoring->last, target) &&
-           (!restoring->is_copy ||
+           (!restoring->is_library || library_unpack(partial, why)) &&
+           (!restoring->is_copy || restoring->is_library ||
             (target->salvages && faccessat(target->folder, VM_DESCRIPTION, F_OK, 0) != 0) ||
             renew_identity(partial, why));
 }
@@ -318,9 +321,15 @@ bool restore_from_catalog(const struct restore_catalog_wish *wish, const struct 
         !series_find(&series, &repository, wish->backup, &restoring.last, why) ||
         !resolve_new(wish->name, directory, why))
         return false;
+    restoring.is_library = library_is_stand_in(json_text(series.catalog, "directory"), NULL);
     command_event_note_vm(directory);
-    if (!machine_directory_make(directory, fill, &restoring, why))
+    if (!remains_make_directory(directory, fill, &restoring, why))
         return fail_reading(&series, restoring.last, &target);
+    if (restoring.is_library) {
+        remark_note(remarks, "restored backup %s of the library as %s", wish->backup, directory);
+        warn_all(&target.warnings, remarks);
+        return true;
+    }
     backup_mark_restored(directory, series.catalog, wish->is_copy, &target.warnings);
     warn_of_labels(directory, remarks);
     remark_note(remarks, "%s backup %s of %s as %s",

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -18,15 +19,15 @@
 #include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/target.h"
-#include "hypervisor/storage/cloud_init/seed.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/import/warm_record.h"
-#include "hypervisor/vm/catalog/clone_snapshot.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/files/vm_pending.h"
+#include "hypervisor/vm/job/remains.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
+#include "hypervisor/vm/record/earlier_layout.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_uuid.h"
@@ -172,9 +173,26 @@ static bool remove_unused_disks(const char *partial, struct text *why)
         if (!is_done)
             text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
     }
-    is_done = is_done && (!has_image || check_parents(&clone, why));
+    is_done = is_done && (!has_image || check_parents(&clone, why)) &&
+              (disks.records.is_earlier || vm_record_update(&clone, why));
     vm_unload(&clone);
     return is_done;
+}
+
+// Of their records only the roles stay, since a linked clone keeps the original's seed.
+static bool save_with_new_disks(const struct vm *clone, struct text *why)
+{
+    DISK_RECORDS(records);
+    if (!vm_record_read(clone, NULL, &records, why))
+        return false;
+    for (size_t i = records.count; i-- > 0;) {
+        struct disk_record *record = &records.each[i];
+        *record = (struct disk_record){.file = record->file, .is_seed = record->is_seed};
+        persistent_id_make(record->id);
+        if (*record->file == '/')
+            disk_records_remove(&records, record);
+    }
+    return vm_record_save(clone, &records, why);
 }
 
 static bool fill(void *context, const char *partial, struct text *why)
@@ -190,8 +208,8 @@ static bool fill(void *context, const char *partial, struct text *why)
         !vm_load(&clone, partial, why))
         return false;
     vm_remove_file(&clone, VM_LOCK);
-    vm_remove_file(&clone, VM_STATE);   // it knows the other's disks
-    vm_remove_file(&clone, VM_SERIALS); // its disks are new ones
+    vm_remove_file(&clone, VM_STATE);        // it knows the other's disks
+    vm_remove_file(&clone, EARLIER_SERIALS); // its disks are new ones
     vm_remove_file(&clone, VM_GENERATION);
     vm_remove_file(&clone, VM_SNAPSHOT_TREE);
     vm_remove_file(&clone, VM_TOLERANCE);
@@ -219,11 +237,8 @@ static bool fill(void *context, const char *partial, struct text *why)
     // A linked clone continues with the disks as they are.
     if (is_done && !wish->is_linked)
         is_done = cloud_init_clone(&wish->cloud_init, &clone, wish->target, cloning->remarks, why);
-    is_done = is_done && vm_save(&clone, partial, why) && remove_unused_disks(partial, why) &&
+    is_done = is_done && save_with_new_disks(&clone, why) && remove_unused_disks(partial, why) &&
               labels_begin(partial, &wish->labels, why);
-    // Only a linked clone keeps the original's seed, and so needs the record of its role.
-    if (!wish->is_linked || seed_find_disk(&clone) < 0)
-        vm_remove_file(&clone, VM_DISK_LIST);
     vm_unload(&clone);
     return is_done;
 }
@@ -241,22 +256,22 @@ static bool make_directory(struct cloning *cloning, struct text *why)
 static bool make(struct cloning *cloning, struct text *why)
 {
     const struct vm *vm = cloning->vm;
-    struct clone_snapshot snapshot;
+    VM_JOB(job);
     SNAPSHOT_ORDER(order);
-    clone_snapshot_sweep(vm);
-    clone_snapshot_choose_name(&snapshot);
-    if (!snapshot_order_make(&order, vm, snapshot.name, why))
+    char random[PERSISTENT_ID_BYTES], *snapshot = job.record.snapshot;
+    persistent_id_make(random);
+    (void)snprintf(snapshot, sizeof(job.record.snapshot), "clone-%.8s", random);
+    if (!snapshot_order_make(&order, vm, snapshot, why))
         return false;
     if (order.is_plain || vm_disks_find_foreign(vm) != NULL)
         return make_directory(cloning, why);
-    if (!snapshot_prepare(vm, snapshot.name, why) || !clone_snapshot_begin(&snapshot, vm, why))
+    if (!snapshot_prepare(vm, snapshot, why) || !vm_job_begin(&job, VM_JOB_SNAPSHOT, vm, why))
         return false;
     snapshot_prepare_maps(vm);
-    cloning->snapshot = snapshot.name;
+    cloning->snapshot = snapshot;
     bool is_done = hold_run_snapshot(vm, &order, why) && make_directory(cloning, why);
     cloning->snapshot = NULL;
-    clone_snapshot_end(&snapshot, vm);
-    return is_done;
+    return remains_end_snapshot(&job, is_done);
 }
 
 static bool link_to(struct linked_original *original, const char *target, struct text *why)

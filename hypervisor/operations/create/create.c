@@ -19,6 +19,7 @@
 #include "hypervisor/storage/disk_import.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/job/remains.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm_check.h"
@@ -209,7 +210,7 @@ bool create_directory(const char *target,
 {
     struct vm vm;
     TEXT(stays, PATH_MAX + 300);
-    if (!machine_directory_make(target, fill, context, why) || !vm_load(&vm, target, why))
+    if (!remains_make_directory(target, fill, context, why) || !vm_load(&vm, target, why))
         return false;
     text_copy(result->directory, sizeof(result->directory), vm.directory);
     bool is_done = vm_check_devices(&vm, why) && card_pool_claim(&vm, vm_id_find, why);

@@ -10,9 +10,9 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/failure.h"
 #include "hypervisor/manage/dependents/dependents.h"
+#include "hypervisor/manage/ha/ha_rules.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/settings/saved_jobs.h"
-#include "hypervisor/manage/settings/saved_protection.h"
 #include "hypervisor/operations/change.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_writers.h"
@@ -21,23 +21,24 @@
 #include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/catalog/vm_remains.h"
 #include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/record/disk_owner.h"
 #include "hypervisor/vm/trash/trash.h"
 #include "hypervisor/vm/vm_labels.h"
-#include "hypervisor/vm/vm_remains.h"
 
 enum { WHY_BYTES = 2 * PATH_MAX };
 
 static bool check_not_written(const struct vm *vm, struct text *why)
 {
-    const char *written = disk_find_written(vm);
-    if (written != NULL)
-        text_fail(why, CODE_FILE_IN_USE,
-                  "%s: another program, such as QEMU, has this disk open for writing", written);
-    return written == NULL;
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        if (vm_inside(vm, vm->disks[i]) != NULL && !disk_check_unwritten(vm->disks[i], why))
+            return false;
+    }
+    return true;
 }
 
 static void discard_storage_moves(const struct vm *vm)
@@ -109,7 +110,8 @@ bool delete_settle(struct vm_job *job, struct text *why)
     machine_directory_remove_hidden(job->directory, id.text, &files);
     dependents_drop(job->vm != NULL ? job->vm : recalled, &id, record->skips_ha, &dependents);
     vm_transfers_abandon(id.text);
-    jobs_drop(&(struct jobs_owner){job->directory, id.text, .has_untied = job->vm != NULL}, &jobs);
+    jobs_drop(&(struct jobs_owner){job->directory, job->volume, id, .has_untied = job->vm != NULL},
+              &jobs);
     add_cause(why, "its files: ", &files);
     add_cause(why, "", &dependents);
     add_cause(why, "", &jobs);
@@ -119,23 +121,14 @@ bool delete_settle(struct vm_job *job, struct text *why)
 // --- a VM ----------------------------------------------------------------------------------------
 
 // What the VM gets back when it is restored; the caller's.
-static struct json_object *collect_settings(const struct vm *vm,
-                                            const struct protection *protection,
-                                            const struct remarks *remarks)
+static struct json_object *collect_settings(const struct vm *vm, const struct remarks *remarks)
 {
     struct json_object *settings = json_object_new_object();
-    bool has_rules =
-        protection->resource != NULL ||
-        (protection->cib.root != NULL && resources_is_excluded(&protection->cib, vm->directory));
     TEXT(jobs, WHY_BYTES);
-    TEXT(rules, WHY_BYTES);
-    if (!saved_jobs_collect(settings, &jobs))
-        remark_problem(remarks, "the trash does not keep the jobs of %s: %s", vm->name, jobs.bytes);
-    if (has_rules && !saved_protection_collect(settings, &rules))
-        remark_problem(remarks, "the trash does not keep the HA settings of %s: %s", vm->name,
-                       rules.bytes);
+    if (jobs_may_replicate(vm->directory) && !saved_replication_collect(settings, &jobs))
+        remark_problem(remarks, "the trash does not keep the replication of %s: %s", vm->name,
+                       jobs.bytes);
     saved_jobs_select(settings, vm->id);
-    saved_protection_select(settings, vm->id);
     return settings;
 }
 
@@ -162,6 +155,7 @@ bool delete_run(struct vm *vm, const struct delete_wish *wish, bool *is_in_trash
     VM_JOB(job);
     TEXT(ignored, 1); // jobs_drop goes by the path then
     TEXT(obstacle, WHY_BYTES);
+    TEXT(rules, WHY_BYTES);
     TEXT(left, 3 * WHY_BYTES);
     job.record.skips_ha = wish->skips_ha;
     if (!(wish->skips_ha || protection_open(&protection, vm, why)) ||
@@ -172,9 +166,14 @@ bool delete_run(struct vm *vm, const struct delete_wish *wish, bool *is_in_trash
         return false;
     discard_storage_moves(vm);
     jobs_prepare(vm, &ignored);
-    CLEANUP_JSON struct json_object *settings = !wish->is_final && trash_admits(vm, &obstacle)
-                                                    ? collect_settings(vm, &protection, remarks)
-                                                    : NULL;
+    if ((protection.resource != NULL ||
+         (protection.cib.root != NULL && resources_is_excluded(&protection.cib, vm->directory))) &&
+        !ha_rules_retire(vm->id, vm->directory, &rules))
+        remark_problem(remarks, "the HA settings of %s may not return with it: %s", vm->name,
+                       rules.bytes);
+    CLEANUP_JSON struct json_object *settings =
+        !wish->is_final && trash_admits(vm, remarks, &obstacle) ? collect_settings(vm, remarks)
+                                                                : NULL;
     bool is_committed = job.record.is_committed = commit(vm, settings, &obstacle, why);
     bool is_settled = vm_job_end(&job, delete_settle, &left);
     if (!is_committed)
@@ -203,9 +202,8 @@ static bool check_idle(const char *path, int lock, struct text *why)
 {
     if (!vm_uses_check_none(&(struct vm_uses_query){.path = path}, why))
         return false;
-    if (disk_exports_find_claim(path) == 0 && lock != -EAGAIN &&
-        (lock >= 0 || !disk_is_written(path)))
-        return true;
+    if (disk_exports_find_claim(path) == 0 && lock != -EAGAIN)
+        return lock >= 0 || disk_check_unwritten(path, why);
     text_fail(
         why, CODE_FILE_IN_USE,
         "%s: it is exported, being attached or being deleted, or a program has it open for writing",
@@ -235,7 +233,7 @@ static bool remove_disk(const struct vm *vm, const char *path, bool is_running, 
 bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *why)
 {
     VM_DISKS(disks);
-    TEXT(ignored, 1); // a file that is gone leaves the list by itself
+    TEXT(ignored, 1); // the next change of the disks forgets this one too
     CHANGE_SCOPE(vm);
     struct vm_runner runner;
     if (!delete_protection_check_vm(vm, why))
@@ -255,16 +253,14 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
                   disk->path);
         return false;
     }
-    const struct vm_disks_change change = {.released = disk->path};
     if (keeps_file) {
         unused_disk_free_unless_offered(vm, disk->path);
-        return vm_disks_record(vm->directory, &change, why);
+        if (!disk_owner_remove(disk->path))
+            return failure_of_errno(why, disk->path);
+    } else if (!unused_disk_free(vm, disk->path, why) ||
+               !remove_disk(vm, disk->path, runner.is_running, why)) {
+        return false;
     }
-    if (!unused_disk_free(vm, disk->path, why))
-        return false;
-    if (!remove_disk(vm, disk->path, runner.is_running, why))
-        return false;
-    // Without `released`: a revert may have brought the disk back by now.
-    vm_disks_record(vm->directory, &(struct vm_disks_change){.released = NULL}, &ignored);
+    change_update_disks(vm, &ignored);
     return true;
 }

@@ -176,7 +176,7 @@ bool undelete_settle(struct vm_job *job, struct text *why)
     saved_jobs_restore(settings, &restoring);
     if (restoring.failed_count == 0)
         saved_jobs_select(settings, "");
-    saved_protection_merge(settings, &restoring);
+    saved_protection_apply(job->record.vm_id, &restoring);
     return restoring_end(&restoring, why);
 }
 
@@ -185,11 +185,10 @@ static bool take_out(const struct trash_entry *entry, const struct vm *vm, struc
 {
     const char *destination = job->record.destination;
     struct name_lock lock;
-    if (!name_lock_acquire(&lock, destination, why))
+    if (!vm_job_begin(job, VM_JOB_UNDELETE, vm, why) || !name_lock_acquire(&lock, destination, why))
         return false;
     run_record_set_protected(vm, false); // its resource is gone
-    bool is_out =
-        vm_job_begin(job, VM_JOB_UNDELETE, vm, why) && trash_take_out(entry, destination, why);
+    bool is_out = trash_take_out(entry, destination, why);
     name_lock_release(&lock);
     if (is_out)
         text_copy(directory, PATH_MAX, destination);

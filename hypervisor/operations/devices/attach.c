@@ -21,7 +21,6 @@
 #include "hypervisor/storage/cloud_init/cloud_init.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/vm/card_pool.h"
-#include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
@@ -254,15 +253,6 @@ static bool detach_running(const struct vm *vm, const struct attach_wish *wish, 
 
 // --- both ----------------------------------------------------------------------------------------
 
-// Disks come and go on a full volume too. They then have the IDs that follow from their names.
-static void record_disks(const char *directory, const struct attach_wish *wish,
-                         struct vm_disks_change change)
-{
-    TEXT(ignored, 1); // see above
-    if (wish->disk_count > 0)
-        vm_disks_record(directory, &change, &ignored);
-}
-
 static void warn_of_foreign(struct vm *vm, const struct remarks *remarks)
 {
     TEXT(ignored, 1); // the disks are attached, and only this warning is lost
@@ -298,14 +288,6 @@ static bool attach_locked(struct vm *vm, const struct attach_wish *wish,
     return is_done;
 }
 
-static bool makes_disk(const struct vm *vm, const struct attach_wish *wish)
-{
-    bool makes = false;
-    for (unsigned i = 0; i < wish->disk_count; i++)
-        makes |= is_size(vm, wish->disks[i]);
-    return makes;
-}
-
 bool attach_run(struct vm *vm, const struct attach_wish *given, const struct remarks *remarks,
                 struct text *why)
 {
@@ -324,31 +306,11 @@ bool attach_run(struct vm *vm, const struct attach_wish *given, const struct rem
                                                   : "");
         return false;
     }
-    // The supervisor would refuse too, but only after the list of disks has been written.
-    // The lock comes before that too: a revert has entries there for files that are yet to come.
     if ((wish->disk_count > 0 && !standby_check_none(vm, "attach a disk", why)) ||
         !(wish->replaces ? vm_presence_take_stopped(vm, why) : change_begin(vm, why)))
         return false;
-    char directory[PATH_MAX];
-    text_copy(directory, sizeof(directory), vm->directory);
-    TEXT(unlisted, 2 * PATH_MAX);
-    bool is_listed =
-        wish->disk_count > 0 &&
-        vm_disks_record(directory, &(struct vm_disks_change){.expects_new = true}, &unlisted);
-    // A new disk could get the name and the ID of a deleted one, and a revert would replace it.
-    bool makes_unlisted = !is_listed && makes_disk(vm, wish);
-    if (makes_unlisted && snapshot_may_have_deleted_disk(vm)) {
-        text_fail(why, code_or(&unlisted, CODE_CHANGE),
-                  "a revert could mistake the new disk for a deleted one: %s", unlisted.bytes);
-        return false;
-    }
-    bool is_done = attach_locked(vm, wish, remarks, why);
-    record_disks(directory, wish, (struct vm_disks_change){.has_new = is_listed});
-    if (is_done && wish->disk_count > 0 && !is_listed && !makes_unlisted)
-        remark_warning(remarks,
-                       "%s/" VM_DISK_LIST " could not be updated, so a revert to an "
-                       "earlier snapshot may replace a disk that has a former disk's name",
-                       directory);
+    bool is_done = (wish->disk_count == 0 || change_update_disks(vm, why)) &&
+                   attach_locked(vm, wish, remarks, why);
     if (is_done && wish->disk_count > 0)
         warn_of_foreign(vm, remarks);
     return is_done;
@@ -371,20 +333,28 @@ static bool moves_others(const struct vm *vm, const struct attach_wish *wish)
     return moves && !pci_places_are_kept(&vm->machine);
 }
 
+// A disk is detached on a full volume too.
+static bool prepare_detach(const struct vm *vm, struct text *why)
+{
+    TEXT(problem, 2 * PATH_MAX);
+    if (change_update_disks(vm, &problem) || vm_record_lacks_space(&problem))
+        return true;
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
+}
+
 bool detach_run(struct vm *vm, const struct attach_wish *wish, const struct remarks *remarks,
                 struct text *why)
 {
     CHANGE_SCOPE(vm);
     bool moves = moves_others(vm, wish);
-    // As in attach_run.
     if (wish->disk_count > 0 && !standby_check_none(vm, "detach a disk", why))
         return false;
     if (wish->disk_count > 0 && wish->is_forced && change_is_running(vm) &&
         !target_require(vm, ENGINE_FORCED_DETACH, why))
         return false;
-    if (!change_begin(vm, why))
+    if (!change_begin(vm, why) || (wish->disk_count > 0 && !prepare_detach(vm, why)))
         return false;
-    record_disks(vm->directory, wish, (struct vm_disks_change){.detaches = true});
     bool is_done =
         change_is_live(vm) ? detach_running(vm, wish, why) : detach_resting(vm, wish, remarks, why);
     if (is_done && moves)

@@ -48,10 +48,9 @@ static void make_plan(struct balancing *plan)
 
 bool balancing_plan(struct balancing *plan, struct text *why)
 {
-    TEXT(ignored, 1); // a cluster need not have Pacemaker
-    if (plan->will_apply && !store_lock_take(&plan->lock, STORE_LOCK_REBALANCE, why))
+    if ((plan->will_apply && !store_lock_take(&plan->lock, STORE_LOCK_REBALANCE, why)) ||
+        !cib_read_if_running(&plan->cib, why))
         return failure_or(why, CODE_HA);
-    cib_read(&plan->cib, &ignored);
     plan->inventory = inventory_read(&plan->cib, &plan->wish, why);
     if (plan->inventory == NULL)
         return failure_or(why, CODE_HA);

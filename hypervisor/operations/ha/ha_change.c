@@ -4,18 +4,20 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/plural.h"
 #include "fs/protocol/promises/abilities.h"
 #include "fs/protocol/promises/promise.h"
 #include "hypervisor/errors/failure.h"
+#include "hypervisor/manage/ha/ha_rules.h"
 #include "hypervisor/manage/ha/resource_owner.h"
 #include "hypervisor/manage/placement/admission.h"
-#include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/manage/placement/rules.h"
 #include "hypervisor/operations/ha/ha_checks.h"
 #include "hypervisor/operations/power/migration.h"
 #include "hypervisor/store/locks.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_labels.h"
@@ -26,6 +28,8 @@ struct change {
     const struct vm *vm;
     const struct ha_wish *wish;
     const struct remarks *remarks;
+    struct persistent_id id;
+    struct ha_record *held;
     struct protection protection;
     struct inventory *inventory;
 };
@@ -55,6 +59,11 @@ static bool read_list(const struct paths *given, const char *option, struct path
 
 // --- values --------------------------------------------------------------------------------------
 
+static struct vm_rules *own_entry(const struct change *change)
+{
+    return ha_rules_enter(&change->held->rules, change->id.text, change->vm->directory);
+}
+
 static bool set_policies(struct change *change, struct text *why)
 {
     for (int name = 0; name < POLICIES; name++) {
@@ -66,11 +75,7 @@ static bool set_policies(struct change *change, struct text *why)
         if (!policy_parse(name, *given != '\0' ? given : " ", &value, why))
             return false;
         policy_format(name, value, &plain);
-        if (!resources_set_policy(&change->protection.cib, change->protection.resource,
-                                  policy_action(name), policy_parameter(name), plain.bytes))
-            return failure(why, CODE_SETTING,
-                           "--%s needs the operation %s, which the resource lacks",
-                           policy_option(name), policy_action(name));
+        layout_string_set(&own_entry(change)->policies[name], plain.bytes);
     }
     return true;
 }
@@ -78,16 +83,13 @@ static bool set_policies(struct change *change, struct text *why)
 static bool set_priority(struct change *change, struct text *why)
 {
     const char *given = change->wish->priority;
-    int index = given != NULL ? policy_find_word(given, ha_priority_names) : -1;
-    TEXT(number, VALUE_BYTES);
-    if (given != NULL && index < 0)
-        text_fail(why, CODE_SETTING,
-                  "invalid priority '%.60s': give lowest, low, normal, high or highest", given);
-    if (index < 0)
-        return given == NULL;
-    text_add(&number, "%d", ha_priority_values[index]);
-    cib_set(&change->protection.cib, change->protection.resource, CIB_META, "priority",
-            number.bytes);
+    if (given == NULL)
+        return true;
+    if (priority_number(given) == given)
+        return failure(why, CODE_SETTING,
+                       "invalid priority '%.60s': give lowest, low, normal, high or highest",
+                       given);
+    layout_string_set(&own_entry(change)->priority, priority_name(given));
     return true;
 }
 
@@ -101,18 +103,20 @@ static bool set_boot(struct change *change, struct text *why)
     if (index < 0)
         text_fail(why, CODE_SETTING, "invalid at-boot '%.60s': give yes or no", given);
     else
-        resources_set_ticket(&change->protection.cib, change->protection.resource, index % 2 == 1);
+        own_entry(change)->at_boot = index % 2 == 0;
     return index >= 0;
 }
 
 // --- rules ---------------------------------------------------------------------------------------
 
-// The other VM's resource, which is added if it has none yet.
-static struct xml *find_other(struct change *change, const char *name, struct text *why)
+// The other VM gets a resource and an entry if it has none yet.
+static const struct vm_rules *find_other(struct change *change, const char *name, struct text *why)
 {
     CLEANUP_FREE struct vm *other = memory_new(sizeof(*other));
     struct protection *protection = &change->protection;
-    struct xml *own = protection->resource, *found = NULL;
+    struct xml *own = protection->resource;
+    const struct vm_rules *found = NULL;
+    struct persistent_id id;
     char directory[PATH_MAX];
     if (!vm_name_resolve(name, NULL, directory, why) || !vm_load(other, directory, why))
         return NULL;
@@ -124,8 +128,8 @@ static struct xml *find_other(struct change *change, const char *name, struct te
              resources_is_excluded(&protection->cib, other->directory))
         text_fail(why, CODE_SETTING,
                   "%s is excluded from high availability, so no rule can name it", other->name);
-    else if (protection_add(protection, other, why))
-        found = protection->resource;
+    else if (vm_id_read(other, &id, why) && protection_add(protection, other, why))
+        found = ha_rules_enter(&change->held->rules, id.text, other->directory);
     protection->resource = own;
     vm_unload(other);
     return found;
@@ -138,13 +142,17 @@ static bool set_rules(struct change *change, enum model_rule_kind kind, struct t
         return true;
     if (!read_list(&change->wish->rules[kind], ha_rule_names[kind], &names, why))
         return false;
-    resources_clear_rules(&change->protection.cib, change->protection.resource, kind,
-                          names.count == 0);
+    paths_deinit(&own_entry(change)->others[kind]);
+    if (names.count == 0 && kind != MODEL_AFTER)
+        ha_rules_drop_naming(&change->held->rules, kind, change->id.text);
     for (size_t i = 0; i < names.count; i++) {
-        const struct xml *other = find_other(change, names.each[i], why);
+        const struct vm_rules *other = find_other(change, names.each[i], why);
         if (other == NULL)
             return false;
-        resources_add_rule(&change->protection.cib, change->protection.resource, kind, other);
+        struct paths *ids = &own_entry(change)->others[kind];
+        if (!paths_have(ids, other->id) &&
+            (kind == MODEL_AFTER || !paths_have(&other->others[kind], change->id.text)))
+            paths_add(ids, other->id);
     }
     return true;
 }
@@ -152,55 +160,22 @@ static bool set_rules(struct change *change, enum model_rule_kind kind, struct t
 static bool set_hosts(struct change *change, struct text *why)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
-    CLEANUP_PATHS struct paths hosts = {.count = 0};
+    struct paths *hosts = &own_entry(change)->hosts;
     if (change->wish->hosts.count == 0)
         return true;
     if (!read_list(&change->wish->hosts, "hosts", &names, why))
         return false;
+    paths_deinit(hosts);
     for (size_t i = 0; i < names.count; i++) {
         int host = inventory_find_host(change->inventory, names.each[i], why);
         if (host == MODEL_NOWHERE)
             return false;
-        paths_add(&hosts, change->inventory->model.hosts[host].name);
+        paths_add(hosts, change->inventory->model.hosts[host].name);
     }
-    resources_set_hosts(&change->protection.cib, change->protection.resource, &hosts);
     return true;
 }
 
 // --- making the rules true -----------------------------------------------------------------------
-
-static bool is_together(const struct layout *layout, size_t vm)
-{
-    for (size_t other = layout->next_with[vm]; other != vm; other = layout->next_with[other]) {
-        if (layout->host_of[other] != MODEL_NOWHERE &&
-            layout->host_of[other] != layout->host_of[vm])
-            return false;
-    }
-    return true;
-}
-
-// Where the VM has to go so that the new rules hold; its own host if they do.
-static int find_home(const struct change *change, size_t vm, struct text *why)
-{
-    struct model *model = &change->inventory->model;
-    struct layout layout;
-    int host = model->vms[vm].host;
-    const char *unusable = model->hosts[host].unusable;
-    layout_init(&layout, model);
-    model->hosts[host].unusable = NULL; // only the rules count for staying
-    bool may_stay = layout_admits(&layout, vm, host, NULL);
-    model->hosts[host].unusable = unusable;
-    if (!may_stay || !is_together(&layout, vm)) {
-        TEXT(objections, WHY_BYTES);
-        int other = layout_choose_host(&layout, vm, model_host_bit(host), &objections);
-        if (other == MODEL_NOWHERE && !may_stay)
-            text_fail(why, CODE_RULE, "%s would have to leave %s, but %s", model->vms[vm].name,
-                      model->hosts[host].name, objections.bytes);
-        host = other != MODEL_NOWHERE || !may_stay ? other : host;
-    }
-    layout_deinit(&layout);
-    return host;
-}
 
 // The migrations come before the commit, so that a rule that cannot be made true is not set. After
 // a failure, the agents report those that were made.
@@ -208,7 +183,7 @@ static bool obey_rules(struct change *change, size_t vm, struct text *why)
 {
     if (change->inventory->model.vms[vm].host == MODEL_NOWHERE)
         return true;
-    int host = find_home(change, vm, why);
+    int host = rules_find_home(&change->inventory->model, vm, why);
     if (host == MODEL_NOWHERE)
         return failure(why, code_or(why, CODE_HA), "%s; nothing was changed", why->bytes);
     const struct migration migration = {.wish = {.fits_engine = true, .tell = change->wish->tell},
@@ -231,7 +206,8 @@ static bool commit(struct change *change, size_t vm, struct text *why)
         return failure_or(why, CODE_HA);
     if (runs && protection_is_outdated(cib, change->protection.resource))
         inventory->has_moved[vm] = true;
-    if (!migration_announce(inventory, cib, change->remarks, why))
+    if (!ha_rules_save(change->held, why) ||
+        !migration_announce(inventory, cib, change->remarks, why))
         return failure_or(why, CODE_HA);
     run_record_set_protected(change->vm, true);
     if (runs && resources_wants_running(cib, change->protection.resource) &&
@@ -261,7 +237,8 @@ static bool exclude(struct change *change, struct text *why)
     TEXT(record, NAME_MAX);
     protection_name_exclusion(change->vm, &record);
     resources_set_exclusion(&change->protection.cib, change->vm->directory, record.bytes);
-    if (!protection_remove(&change->protection, why))
+    ha_rules_exclude(&change->held->rules, change->id.text, change->vm->directory);
+    if (!ha_rules_save(change->held, why) || !protection_remove(&change->protection, why))
         return failure_or(why, CODE_HA);
     run_record_set_protected(change->vm, false);
     return true;
@@ -273,13 +250,17 @@ static bool apply(struct change *change, struct text *why)
     if (!protection_add(&change->protection, change->vm, why))
         return failure(why, code_or(why, CODE_HA), "cannot protect %s: %s", change->vm->name,
                        why->bytes);
-    if (!set_policies(change, why) || !set_priority(change, why) || !set_boot(change, why))
+    CLEANUP_JSON struct json_object *base =
+        change->wish->base != NULL ? layout_write(&vm_rules_layout, change->wish->base) : NULL;
+    if ((base != NULL && !layout_read(&vm_rules_layout, base, own_entry(change), why)) ||
+        !set_policies(change, why) || !set_priority(change, why) || !set_boot(change, why))
         return failure(why, CODE_USAGE, "%s", why->bytes);
     if (!set_rules(change, MODEL_AFTER, why) || !set_rules(change, MODEL_WITH, why) ||
         !set_rules(change, MODEL_APART, why))
         return failure_or(why, CODE_HA);
     change->inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, why);
-    if (change->inventory == NULL || !set_hosts(change, why))
+    if (change->inventory == NULL || !set_hosts(change, why) ||
+        !ha_rules_derive(&change->held->rules, cib, change->protection.resource, why))
         return failure_or(why, CODE_HA);
     inventory_follow(change->inventory, cib);
     const struct model *model = &change->inventory->model;
@@ -315,16 +296,19 @@ static bool check_revision(const struct change *change, struct text *why)
 static bool change_locked(const struct vm *vm, const struct ha_wish *wish,
                           const struct remarks *remarks, struct text *why)
 {
-    struct change change = {vm, wish, .remarks = remarks};
+    HA_RECORD(held);
+    struct change change = {vm, wish, .remarks = remarks, .held = &held};
     struct cib *cib = &change.protection.cib;
-    TEXT(ignored, 1); // without the lock, simultaneous commands may miss each other's VMs
     STORE_LOCK(lock);
-    store_lock_take(&lock, STORE_LOCK_PLACEMENT, &ignored); // not on a full or absent volume
-    bool is_done = (wish->is_never || vm_check_no_template(vm, why)) &&
-                   protection_open(&change.protection, vm, why) &&
-                   (cib->root != NULL || cib_read(cib, why)) && ha_check_enabled(cib, why) &&
-                   check_revision(&change, why) && protection_claim(&change.protection, vm, why) &&
-                   (wish->is_never ? exclude : apply)(&change, why);
+    bool is_done =
+        (wish->is_never || vm_check_no_template(vm, why)) &&
+        protection_open(&change.protection, vm, why) && (cib->root != NULL || cib_read(cib, why)) &&
+        ha_check_enabled(cib, why) && vm_id_read(vm, &change.id, why) &&
+        store_lock_take(&lock, STORE_LOCK_PLACEMENT, why) && ha_rules_load(&held, true, why) &&
+        protection_reopen(&change.protection, vm, why) && ha_check_enabled(cib, why) &&
+        check_revision(&change, why) && protection_claim(&change.protection, vm, why) &&
+        ha_rules_take_over(&held, cib, vm->directory, why) &&
+        (wish->is_never ? exclude : apply)(&change, why);
     inventory_free(change.inventory);
     protection_close(&change.protection);
     return is_done;

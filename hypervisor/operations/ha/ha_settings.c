@@ -2,17 +2,6 @@
 #include "hypervisor/operations/ha/ha_settings.h"
 
 #include "base/json.h"
-#include "base/text.h"
-#include "hypervisor/manage/ha/policy.h"
-
-enum { NUMBER_BYTES = 16 };
-
-const char *const ha_priority_names[] = {"lowest",  "low",    "normal", "high",
-                                         "highest", "medium", NULL};
-const int ha_priority_values[] = {-200, -100, 0, 100, 200, 0};
-
-const char *const ha_rule_names[HA_RULE_KINDS] = {
-    [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
 
 static void add_rules(struct json_object *row, const struct model *model, size_t vm)
 {
@@ -36,13 +25,7 @@ void ha_settings_describe(const struct cib *cib, const struct inventory *invento
                           struct json_object *row)
 {
     const struct xml *resource = inventory->resources[vm];
-    int priority = inventory->model.vms[vm].priority, index = 0;
-    TEXT(number, NUMBER_BYTES);
-    while (ha_priority_names[index] != NULL && ha_priority_values[index] != priority)
-        index++;
-    text_add(&number, "%d", priority);
-    json_add_text(row, "priority",
-                  ha_priority_names[index] != NULL ? ha_priority_names[index] : number.bytes);
+    json_add_text(row, "priority", priority_name(cib_get(resource, CIB_META, "priority")));
     json_add_flag(row, "at_boot", resources_get_ticket(cib, resource) == NULL);
     add_rules(row, &inventory->model, vm);
     for (int name = 0; name < POLICIES; name++) {

@@ -14,6 +14,7 @@
 #include "hypervisor/errors/outdated.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/ha_rules.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
 #include "hypervisor/manage/placement/admission.h"
@@ -171,8 +172,7 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
     if (!admission_check(model, (int)hosts, &text))
         return failure(why, CODE_ADMISSION, "the running VMs do not tolerate %d failed host%s: %s",
                        (int)hosts, plural_s(hosts), text.bytes);
-    text_add(&text, "%d", (int)hosts);
-    cib_set_option(cib, RESOURCE_TOLERATE, text.bytes);
+    resources_set_derived(cib, hosts);
     return true;
 }
 
@@ -283,16 +283,18 @@ bool ha_enable(const char *tolerance, const struct remarks *remarks, struct text
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     CLEANUP_INVENTORY struct inventory *inventory = NULL;
+    HA_RECORD(held);
     struct cib *cib = &protection.cib;
     shared_volumes(&volumes);
     STORE_LOCK(lock);
-    if (!store_lock_take(&lock, STORE_LOCK_PLACEMENT, why) || !read_after_probes(cib, why) ||
-        !check_mount_points(&volumes, why) || !ha_check_fencing(why) || !check_agents(why))
+    if (!store_lock_take(&lock, STORE_LOCK_PLACEMENT, why) || !ha_rules_load(&held, false, why) ||
+        !read_after_probes(cib, why) || !check_mount_points(&volumes, why) ||
+        !ha_check_fencing(why) || !check_agents(why))
         return failure_or(why, CODE_HA);
     inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, why);
     if (inventory == NULL || !check_hosts(inventory, cib, why))
         return failure_or(why, CODE_HA);
-    resources_enable(cib, &volumes);
+    resources_enable(cib, &volumes, ha_rules_tolerance(&held.rules, cib));
     if (!try_tolerance(tolerance, cib, inventory, why))
         return failure(why, code_or(why, CODE_HA), "%s; nothing was changed", why->bytes);
     size_t count = 0;
@@ -307,14 +309,24 @@ bool ha_enable(const char *tolerance, const struct remarks *remarks, struct text
 
 // --- disable -------------------------------------------------------------------------------------
 
-bool ha_disable(const struct remarks *remarks, struct text *why)
+bool ha_disable(bool forgets, const struct remarks *remarks, struct text *why)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     CLEANUP_PATHS struct paths directories = {.count = 0};
     CLEANUP_PATHS struct paths removed = {.count = 0};
+    HA_RECORD(held);
+    TEXT(problem, WHY_BYTES);
     struct cib *cib = &protection.cib;
+    bool is_taken = forgets
+                        ? record_take_any(&held.record, &ha_records, ha_records.only_name, &problem)
+                        : ha_rules_load(&held, true, &problem);
     if (!cib_read(cib, why))
         return failure_or(why, CODE_HA);
+    if (!forgets && !(is_taken && ha_rules_take_over(&held, cib, NULL, &problem)))
+        return failure(why, code_or(&problem, CODE_HA),
+                       "cannot keep the VMs' rules: %s; nothing was changed. Add --forget to give "
+                       "them up",
+                       problem.bytes);
     for (const struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;)
         paths_add(&directories, cib_get(vm, CIB_PARAMETERS, "directory"));
     resources_disable(cib, &removed);
@@ -323,6 +335,11 @@ bool ha_disable(const struct remarks *remarks, struct text *why)
     for (size_t i = 0; i < removed.count; i++)
         protection_forget(removed.each[i]);
     mark_all(&directories, NULL, (struct batch){.end = directories.count});
-    remark_note(remarks, "High availability is disabled. The VMs keep running.");
+    held.rules.is_off = true;
+    if (!is_taken ||
+        !(forgets ? record_remove(&held.record, &problem) : ha_rules_save(&held, &problem)))
+        remark_problem(remarks, "the stored rules stay as they are: %s", problem.bytes);
+    remark_note(remarks, "High availability is disabled. The VMs keep running.%s",
+                held.rules.vms.count > 0 ? " Their rules return with `lunvm ha enable`." : "");
     return true;
 }

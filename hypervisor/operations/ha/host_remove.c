@@ -42,24 +42,26 @@ static bool leave_pacemaker(const struct cib *cib, const char *name, struct text
            ha_update(NULL, NULL, why);
 }
 
-// Returns whether a volume had a record of its CPU.
-static bool forget_cpu(const char *name)
+// Sets `*was_known` if a volume had a record of its CPU.
+static bool forget_cpu(const char *name, bool *was_known, struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
-    bool was_known = false;
-    TEXT(ignored, 1); // most volumes have no record
     shared_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++)
-        was_known = cpu_volume_forget(volumes.each[i], name, &ignored) || was_known;
-    return was_known;
+    for (size_t i = 0; i < volumes.count; i++) {
+        TEXT(problem, PATH_MAX);
+        if (cpu_volume_forget(volumes.each[i], name, &problem))
+            *was_known = true;
+        else if (problem.code != CODE_NO_HOST)
+            return failure(why, problem.code, "%s", problem.bytes);
+    }
+    return true;
 }
 
 bool host_remove(const char *name, struct text *why)
 {
     CLEANUP_FREE struct nodes *nodes = memory_new(sizeof(*nodes));
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1); // a cluster need not have Pacemaker
-    if (!nodes_read(nodes, why))
+    if (!nodes_read(nodes, why) || !cib_read_if_running(&cib, why))
         return failure_or(why, CODE_HOST_STEP);
     if (nodes_find_host(nodes, name) != NODES_MAX)
         return failure(why, CODE_HOST_STEP,
@@ -69,13 +71,13 @@ bool host_remove(const char *name, struct text *why)
                        name);
     if (*name == '\0' || *name == '.' || strchr(name, '/') != NULL)
         return failure(why, CODE_USAGE, "invalid host name '%s'", name);
-    bool is_in_pacemaker = cib_read(&cib, &ignored) && cib_find_node(&cib, name) != NULL;
+    bool is_in_pacemaker = cib.root != NULL && cib_find_node(&cib, name) != NULL;
     if (is_in_pacemaker && !leave_pacemaker(&cib, name, why))
         return failure_or(why, CODE_HOST_STEP);
     bool is_in_maintenance = maintenance_is_set(name);
     if (is_in_maintenance && !maintenance_set(name, false, why))
         return failure_or(why, CODE_HOST_STEP);
-    if (!forget_cpu(name) && !is_in_pacemaker && !is_in_maintenance)
-        return failure(why, CODE_NO_HOST, "%s: no such host is known", name);
-    return true;
+    bool was_known = is_in_pacemaker || is_in_maintenance;
+    return forget_cpu(name, &was_known, why) &&
+           (was_known || failure(why, CODE_NO_HOST, "%s: no such host is known", name));
 }

@@ -45,9 +45,9 @@ static void forget(struct maintenance *work)
 
 static bool look(struct maintenance *work, struct text *why)
 {
-    TEXT(ignored, 1); // check_pacemaker judges its absence
     forget(work);
-    cib_read(&work->cib, &ignored);
+    if (!cib_read_if_running(&work->cib, why))
+        return false;
     work->inventory = inventory_read(&work->cib, &(struct inventory_wish){.directory = NULL}, why);
     work->host = work->inventory != NULL ? inventory_find_host(work->inventory, work->name, why)
                                          : MODEL_NOWHERE;

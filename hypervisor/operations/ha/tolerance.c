@@ -11,9 +11,9 @@
 #include "fs/protocol/promises/abilities.h"
 #include "fs/protocol/promises/promise.h"
 #include "hypervisor/errors/failure.h"
-#include "hypervisor/link/control_call.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/placement/model.h"
@@ -224,16 +224,6 @@ bool tolerance_enable(const struct vm *vm, const struct tolerance_wish *wish,
 
 // --- test ----------------------------------------------------------------------------------------
 
-// The caller's, or NULL.
-static struct json_object *ask_status(const struct vm *vm)
-{
-    struct json_object *answer = NULL;
-    TEXT(ignored, 1); // the standby may not listen yet
-    int socket = vm_connect(vm, "control", &ignored);
-    return socket >= 0 && control_call(socket, "query-status", NULL, &answer, &ignored) ? answer
-                                                                                        : NULL;
-}
-
 static bool await_take_over(const struct vm *vm, const struct vm_runner *old, struct text *why)
 {
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + TAKE_OVER_MS;
@@ -245,7 +235,7 @@ static bool await_take_over(const struct vm *vm, const struct vm_runner *old, st
                            "the standby has not taken over, and the VM is off; see `lunvm log %s`",
                            vm->name);
         CLEANUP_JSON struct json_object *answer =
-            strcmp(runner.node, old->node) != 0 ? ask_status(vm) : NULL;
+            strcmp(runner.node, old->node) != 0 ? vm_state_query(vm, "query-status") : NULL;
         if (answer != NULL && strcmp(json_text(answer, "status"), "standby") != 0 &&
             strcmp(json_text(answer, "status"), "prelaunch") != 0)
             return true;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/operations/ha/volume_switch.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -8,13 +9,13 @@
 #include "base/memory.h"
 #include "fs/protocol/annex/annex_holders.h"
 #include "hypervisor/errors/failure.h"
-#include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/protection.h"
-#include "hypervisor/operations/empty.h"
 #include "hypervisor/operations/jobs.h"
+#include "hypervisor/operations/power/host_steps.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/store.h"
+#include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm.h"
@@ -44,7 +45,7 @@ static bool has_file_on(const struct vm *vm, const char *mount)
 static bool needs_volume(struct vm *vm, const char *mount)
 {
     vm_id_note(vm);
-    return has_file_on(vm, mount) || empty_has_annex_on(vm, mount);
+    return has_file_on(vm, mount) || snapshot_has_annex_on(vm, mount);
 }
 
 // The files of a VM that cannot be loaded are unknown.
@@ -53,7 +54,7 @@ static bool check_not_running(const struct volume_work *work, const char *direct
 {
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     struct vm_runner runner = {.is_running = false};
-    TEXT(ignored, 1); // it has just been deleted
+    TEXT(ignored, 1); // it has just been deleted, or its LUN has failed
     if (vm_find(vm, directory, &ignored))
         vm_find_runner(vm, &runner);
     if (runner.is_running)
@@ -94,8 +95,9 @@ static bool check_vm(const struct volume_work *work, const char *directory,
 static bool check_no_annexes(const struct volume_work *work, struct text *why)
 {
     CLEANUP_PATHS struct paths annexes = {.count = 0};
-    if (work->is_removal && work->is_mounted)
-        annex_list_on(work->mount, &annexes);
+    if (work->is_removal && work->is_mounted &&
+        (errno = -annex_list_on(work->mount, &annexes)) != 0)
+        return failure_of_errno(why, work->mount);
     if (annexes.count > 0)
         text_fail(why, CODE_HOST_NOT_EMPTY,
                   "snapshots on other volumes have disks on %s; run `lunvm volume empty`",
@@ -121,7 +123,6 @@ static bool check_unused(const struct volume_work *work, struct text *why)
 static bool begin(const char *mount, struct volume_work *work, struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
-    TEXT(ignored, 1); // a cluster need not have Pacemaker
     text_copy(work->mount, sizeof(work->mount), mount);
     for (size_t end = strlen(work->mount); end > 1 && work->mount[end - 1] == '/'; end--)
         work->mount[end - 1] = '\0';
@@ -131,7 +132,8 @@ static bool begin(const char *mount, struct volume_work *work, struct text *why)
                        work->mount);
     shared_volumes(&volumes);
     work->is_mounted = paths_have(&volumes, work->mount);
-    cib_read(&work->cib, &ignored);
+    if (!cib_read_if_running(&work->cib, why))
+        return failure_or(why, CODE_HA);
     return host_step_run_everywhere("ready", "", why) ||
            failure(why, code_or(why, CODE_HOST_STEP), "%s; nothing was changed", why->bytes);
 }

@@ -22,6 +22,7 @@
 #include "hypervisor/storage/notes.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_notes.h"
+#include "hypervisor/vm/job/remains.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_drives.h"
 
@@ -301,7 +302,7 @@ static void keep_description(const struct import_plan *plan)
 
 static bool make_for_libvirt(struct import_plan *plan, struct text *why)
 {
-    if (!machine_directory_make(plan->directory, fill_for_libvirt, plan, why))
+    if (!remains_make_directory(plan->directory, fill_for_libvirt, plan, why))
         return false;
     remark_note(plan->remarks,
                 "Imported %s in %s. Define it with `virsh define %s/" IMPORT_DOMAIN "`.",

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <libgen.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/host/mount_type.h"
@@ -16,6 +15,7 @@
 #include "hypervisor/storage/import/source_chain.h"
 #include "hypervisor/storage/notes.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
+#include "hypervisor/vm/trash/trash.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
 
@@ -126,14 +126,14 @@ bool import_plan_find_folder(const struct import_plan *plan, char folder[PATH_MA
     return true;
 }
 
-struct space {
+struct space_need {
     uint64_t least_bytes, most_bytes;
 };
 
-static struct space add_up(const struct import_plan *plan, const char *folder)
+static struct space_need add_up(const struct import_plan *plan, const char *folder)
 {
     CLEANUP_PATHS struct paths volume = {.count = 0};
-    struct space space = {plan->batch->space_bytes, plan->batch->space_bytes};
+    struct space_need space = {plan->batch->space_bytes, plan->batch->space_bytes};
     struct stat found = {0};
     TEXT(inside, PATH_MAX + 2);
     text_add(&inside, "%s/.", folder);
@@ -149,23 +149,33 @@ static struct space add_up(const struct import_plan *plan, const char *folder)
     return space;
 }
 
+static bool find_space(struct import_plan *plan, const char *folder, uint64_t bytes,
+                       uint64_t *free_bytes)
+{
+    if (trash_find_space(folder, bytes, plan->wish->is_dry_run, free_bytes))
+        return true;
+    import_plan_add_problem(plan, "%s: %s", folder, strerror(errno));
+    return false;
+}
+
 // Zeroes take no space, so a thick disk may well fit. Its data is read only if that is in doubt.
 static void check_space(struct import_plan *plan, const char *folder)
 {
-    struct statvfs status;
+    uint64_t free_bytes;
     TEXT(needed, 32);
     TEXT(left, 32);
     TEXT(ignored, 1); // the first inspection has succeeded, and the copy reads it all
-    if (statvfs(folder, &status) != 0 || status.f_blocks == 0)
+    if (!find_space(plan, folder, 0, &free_bytes))
         return;
-    uint64_t free_bytes = (uint64_t)status.f_bavail * status.f_frsize;
     bool is_carried = plan->batch->count > 1 && plan->wish->is_dry_run; // to the next VM
     if (add_up(plan, folder).most_bytes <= free_bytes && !is_carried)
         return;
     plan->source->counts_data = true;
     for (unsigned i = 0; i < plan->source->vm.disk_count; i++)
         source_inspect_disk(plan->source, i, &plan->disks[i].file, &ignored);
-    struct space space = add_up(plan, folder);
+    struct space_need space = add_up(plan, folder);
+    if (!find_space(plan, folder, space.least_bytes, &free_bytes))
+        return;
     bool is_too_much = space.least_bytes > free_bytes;
     text_add_size(&needed, is_too_much ? space.least_bytes : space.most_bytes);
     text_add_size(&left, free_bytes);

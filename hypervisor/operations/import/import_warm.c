@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/statvfs.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
@@ -17,6 +16,7 @@
 #include "hypervisor/storage/notes.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/name_lock.h"
+#include "hypervisor/vm/trash/trash.h"
 
 enum { WHY_BYTES = 4 * PATH_MAX };
 
@@ -202,17 +202,16 @@ static void show_disk(const struct stage *stage, const struct warm_copy *copy)
 static void warn_of_space(const struct stage *stage)
 {
     char folder[PATH_MAX];
-    struct statvfs status;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, free_bytes;
     TEXT(needed, 32);
     TEXT(left, 32);
     for (size_t i = 0; i < SOURCE_DISKS_MAX; i++)
         bytes += stage->copies[i].bytes;
-    if (!import_plan_find_folder(stage->plan, folder) || statvfs(folder, &status) != 0 ||
-        bytes <= (uint64_t)status.f_bavail * status.f_frsize)
+    if (!import_plan_find_folder(stage->plan, folder) ||
+        !trash_find_space(folder, bytes, true, &free_bytes) || bytes <= free_bytes)
         return;
     text_add_size(&needed, bytes);
-    text_add_size(&left, (uint64_t)status.f_bavail * status.f_frsize);
+    text_add_size(&left, free_bytes);
     remark_note(stage->plan->remarks,
                 NOTE_WARNING "this stage may need up to %s, and %s has %s free.", needed.bytes,
                 folder, left.bytes);

@@ -7,32 +7,28 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
-#include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/errors/remarks.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/operations/change.h"
+#include "hypervisor/storage/copying/rounds.h"
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/storage/mirror.h"
-#include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
+#include "hypervisor/vm/record/disk_owner.h"
 #include "hypervisor/vm/vm_access.h"
 
-enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
-
 struct moving {
-    struct vhd_progress progress; // first
-    struct progress bar;
+    struct copier copier;
     struct stop_request stop;
     struct vm *vm;
     const struct disk_move_wish *wish;
@@ -43,13 +39,6 @@ struct moving {
     struct foreign_disk foreign;
 };
 
-static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
-{
-    struct moving *moving = (struct moving *)progress;
-    progress_update(&moving->bar, clock_now_ns(CLOCK_MONOTONIC), done_bytes, total_bytes);
-    return !stop_request_has_come(&moving->stop);
-}
-
 // Without a clone, the last round copies the `bytes` that are left. A guest waits for that.
 static bool leave_to_last_round(const struct moving *moving, struct mirror *mirror, uint64_t bytes)
 {
@@ -57,7 +46,7 @@ static bool leave_to_last_round(const struct moving *moving, struct mirror *mirr
     if (bytes == UINT64_MAX && stat(mirror->source, &found) == 0)
         bytes = (uint64_t)found.st_blocks * S_BLKSIZE;
     text_init(mirror->why, mirror->why->bytes, mirror->why->capacity);
-    if (!moving->runner.is_running || bytes <= STILL_BEARABLE_BYTES || moving->wish->is_forced)
+    if (!moving->runner.is_running || bytes <= ROUNDS_BEARABLE_BYTES || moving->wish->is_forced)
         return true;
     text_fail(mirror->why, CODE_VOLUME_FULL,
               "%s: the volume is too full to copy the disk while the guest uses it; stop the VM, "
@@ -67,46 +56,29 @@ static bool leave_to_last_round(const struct moving *moving, struct mirror *mirr
     return false;
 }
 
-// While the rounds get shorter.
-static bool converge(struct moving *moving, struct mirror *mirror)
+static bool catch_up(void *context, uint64_t *bytes)
 {
-    uint64_t before;
-    mirror->copied_bytes = UINT64_MAX;
-    do {
-        before = mirror->copied_bytes;
-        progress_begin(&moving->bar, strrchr(mirror->source, '/') + 1, "B");
-        bool is_done = mirror_catch_up(mirror);
-        progress_clear(&moving->bar);
-        if (!is_done)
-            return mirror->lacks_space && leave_to_last_round(moving, mirror, before);
-    } while (mirror->copied_bytes > LITTLE_BYTES && mirror->copied_bytes < before / 10 * 9);
-    if (mirror->copied_bytes <= STILL_BEARABLE_BYTES || moving->wish->is_forced)
-        return true;
-    text_fail(mirror->why, CODE_TOO_BUSY,
-              "the guest writes as fast as its disk is copied; use --force to suspend "
-              "its I/O for the remaining ");
-    text_add_size(mirror->why, mirror->copied_bytes);
-    return false;
+    struct mirror *mirror = context;
+    if (!mirror_catch_up(mirror))
+        return false;
+    *bytes = mirror->copied_bytes;
+    return true;
 }
 
-// The last round is long only if it is the first too.
-static bool switch_stopped(struct moving *moving, unsigned index, const struct mirror *mirror)
+static bool converge(const struct moving *moving, struct mirror *mirror)
 {
-    struct disk_switch_wish wish = {.index = index, .target = mirror->target, .job = mirror->job};
-    if (!mirror->lacks_space)
-        return disk_switch(moving->vm, NULL, &wish, mirror->why);
-    wish.progress = &moving->progress;
-    progress_begin(&moving->bar, strrchr(mirror->source, '/') + 1, "B");
-    bool is_done = disk_switch(moving->vm, NULL, &wish, mirror->why);
-    progress_clear(&moving->bar);
-    return is_done;
+    uint64_t bytes;
+    return rounds_converge(catch_up, mirror, moving->wish->is_forced, &bytes, mirror->why) ||
+           (mirror->lacks_space && leave_to_last_round(moving, mirror, bytes));
 }
 
-static bool switch_over(struct moving *moving, unsigned index, const struct mirror *mirror)
+static bool switch_over(const struct moving *moving, unsigned index, const struct mirror *mirror)
 {
     struct vm *vm = moving->vm;
+    const struct disk_switch_wish wish = {
+        .index = index, .target = mirror->target, .copier = mirror->copier, .job = mirror->job};
     if (vm->lock >= 0)
-        return switch_stopped(moving, index, mirror);
+        return disk_switch(vm, NULL, &wish, mirror->why);
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "device", mirror->source);
     json_add_text(arguments, "target", mirror->target);
@@ -170,13 +142,6 @@ static bool choose_target(const struct moving *moving, const char *source, struc
     else
         return true;
     return false;
-}
-
-// The disk keeps its ID. The move works on a full volume too.
-static void record(const char *directory, const struct vm_disks_change *change)
-{
-    TEXT(ignored, 1); // after a failure, the record of the disks stays as it was
-    vm_disks_record(directory, change, &ignored);
 }
 
 static const char *name_of(const struct vm *vm, const char *path)
@@ -269,17 +234,13 @@ static bool release_source(const struct vm_job *job, struct text *why)
     TEXT(search, 2 * PATH_MAX);
     vm_job_recall_vm(job, vm);
     while (vm_job_find_vm(job, directory, &search) && strcmp(directory, tried) != 0) {
-        CLEANUP_JSON struct json_object *ids = json_object_new_object();
         TEXT(source, 2 * PATH_MAX);
         TEXT(target, 2 * PATH_MAX);
         text_init(why, why->bytes, why->capacity); // this attempt has its own outcome
         change_name_path(directory, job->record.source, &source);
         change_name_path(directory, job->record.target, &target);
-        json_add_text(ids, target.bytes, job->record.disk_id);
         mirror_unmark(target.bytes);
         is_removed = is_removed || remove_source(job, vm, directory, source.bytes, why);
-        record(directory, &(struct vm_disks_change){
-                              .released = source.bytes, .ids = ids, .ids_depend_on = target.bytes});
         text_copy(tried, sizeof(tried), directory);
     }
     if (why->code == CODE_NO_FILE) // the job of an earlier command has removed it
@@ -342,20 +303,16 @@ bool disk_move_settle(struct vm_job *job, struct text *why)
 }
 
 // A file outside the VM's directory may be another VM's too, so it is kept.
-static bool begin_job(struct vm_job *job, const struct vm *vm, unsigned index,
-                      const struct mirror *mirror, struct text *why)
+static bool begin_job(struct vm_job *job, const struct vm *vm, const struct mirror *mirror,
+                      struct text *why)
 {
     struct vm_job_record *stored = &job->record;
     struct persistent_id source = {.text = ""};
-    VM_DISKS(disks);
-    if (!vm_disks_read_attached(vm, &disks, why) ||
-        (vm_holds(vm, mirror->source) && !vm_id_read_directory(mirror->source, &source, why)))
+    if (vm_holds(vm, mirror->source) && !vm_id_read_directory(mirror->source, &source, why))
         return false;
     text_copy(stored->source, sizeof(stored->source), name_of(vm, mirror->source));
     text_copy(stored->target, sizeof(stored->target), name_of(vm, mirror->target));
     text_copy(stored->source_id, sizeof(stored->source_id), source.text);
-    // Another command may store the list before the switch, without the target.
-    text_copy(stored->disk_id, sizeof(stored->disk_id), disks.each[index].id);
     return vm_job_begin(job, VM_JOB_DISK_MOVE, vm, why);
 }
 
@@ -378,14 +335,11 @@ static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror
     const struct vm *vm = moving->vm;
     VM_JOB(job);
     TEXT(left, 2 * PATH_MAX);
-    if (!begin_job(&job, vm, index, mirror, why))
+    if (!begin_job(&job, vm, mirror, why))
         return false;
     mirror->job = job.id;
     bool is_inside = *job.record.source_id != '\0';
     bool is_copied = converge(moving, mirror) && announce_switch(&job, mirror);
-    if (is_copied)
-        record(vm->directory,
-               &(struct vm_disks_change){.source = mirror->source, .target = mirror->target});
     bool is_switched = job.record.is_committed = is_copied && switch_over(moving, index, mirror);
     if (is_switched)
         moving->result->has_left |= !vm_holds(vm, mirror->target);
@@ -411,7 +365,7 @@ static bool move_disk(struct moving *moving, unsigned index, struct text *why)
     TEXT(target, PATH_MAX);
     TEXT(cause, 2 * PATH_MAX);
     struct mirror mirror = {
-        .source = source.bytes, .target = target.bytes, .progress = &moving->progress, .why = why};
+        .source = source.bytes, .target = target.bytes, .copier = &moving->copier, .why = why};
     text_add(&source, "%s", moving->vm->disks[index]);
     if (!choose_target(moving, source.bytes, &target, why))
         return false;
@@ -422,7 +376,7 @@ static bool move_disk(struct moving *moving, unsigned index, struct text *why)
     mirror_discard(source.bytes, target.bytes);
     if (moving->wish->abandons)
         return mirror_abandon(&mirror);
-    if (!disk_serials_inherit(moving->vm, source.bytes, target.bytes, why))
+    if (!change_update_disks(moving->vm, why))
         return false;
     if (mount_type_is_foreign(source.bytes) && !prepare_foreign(moving, &mirror)) {
         text_fail(why, CODE_NO_VOLUME,
@@ -456,17 +410,13 @@ static bool take(struct moving *moving, struct text *why)
 bool disk_move(struct vm *vm, const struct disk_move_wish *wish, struct disk_move_result *result,
                const struct remarks *remarks, struct text *why)
 {
-    struct moving moving = {
-        .progress = {report}, .vm = vm, .wish = wish, .result = result, .remarks = remarks};
+    struct moving moving = {.vm = vm, .wish = wish, .result = result, .remarks = remarks};
     result->has_left = false;
-    if (path_named_resolve(wish->folder, R_OK | W_OK, moving.folder) != 0) {
-        text_fail(why, code_of_errno(errno), "%s: %s", wish->folder,
-                  path_beneath_error_text(-errno));
-        return false;
-    }
+    if (path_named_resolve(wish->folder, R_OK | W_OK, moving.folder) != 0)
+        return failure_of_errno(why, wish->folder);
     if (!take(&moving, why))
         return false;
-    progress_init(&moving.bar);
+    rounds_init_copier(&moving.copier, moving.folder, &moving.stop);
     stop_request_init(&moving.stop);
     unsigned count = wish->disk_count > 0 ? wish->disk_count : vm->disk_count;
     for (unsigned i = 0; i < count; i++) {

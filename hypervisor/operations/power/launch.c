@@ -8,7 +8,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
+#include "base/cli/report.h"
 #include "base/host/progress.h"
 #include "hypervisor/errors/failure.h"
 #include "hypervisor/errors/relay.h"
@@ -19,9 +21,17 @@
 #include "hypervisor/manage/memory/pool.h"
 #include "hypervisor/operations/boot/pending.h"
 #include "hypervisor/store/locks.h"
+#include "hypervisor/vm/job/job_lock.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { LOG_BYTES = 4096 }; // how much of a failed start's log is shown
+
+static bool is_forbidden;
+
+void launch_forbid(void)
+{
+    is_forbidden = true;
+}
 
 // What the supervisor says goes to a file that outlives this terminal.
 static int open_log(const struct vm *vm)
@@ -41,7 +51,9 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     setsid();
     progress_drop_descriptor();
+    cli_report_drop();
     store_lock_close_inherited();
+    job_lock_leave_all();
     if (nothing < 0 || dup2(nothing, STDIN_FILENO) < 0 || dup2(nothing, STDOUT_FILENO) < 0 ||
         dup2(log, STDERR_FILENO) < 0 || chdir("/") != 0)
         _exit(EXIT_FAILURE);
@@ -83,6 +95,7 @@ static int show(int log, const struct remarks *remarks)
 bool launch_supervisor(struct vm *vm, struct arrival *arrival, const struct remarks *remarks,
                        struct text *why)
 {
+    CHECK(!is_forbidden);
     CLEANUP_CLOSE int log = open_log(vm);
     int pair[2];
     char byte;

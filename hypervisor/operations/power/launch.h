@@ -9,6 +9,9 @@
 
 struct arrival;
 
+// For a process that runs subcommands and is not lunvm. To launch is then a CHECK.
+void launch_forbid(void);
+
 // Leaves a supervisor with `vm`, which has been taken and has settled here (keeper_run), and waits
 // until the guest runs. It takes over `arrival`, which may be NULL. The log of a supervisor that
 // has failed is told as causes.

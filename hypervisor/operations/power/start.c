@@ -17,6 +17,7 @@
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/operations/boot/pending.h"
+#include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/power/start_here.h"
 #include "hypervisor/store/locks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
@@ -243,8 +244,7 @@ static bool start_placed(struct start *start, struct text *why)
     struct protection *protection = &start->protection;
     bool has_pacemaker = protection->cib.root != NULL;
     int host = MODEL_NOWHERE;
-    TEXT(ignored, 1); // without the lock, simultaneous starts may miss each other's VMs
-    store_lock_take(&start->lock, STORE_LOCK_PLACEMENT, &ignored); // not on a full or absent volume
+    store_lock_take_or_warn(&start->lock, start->remarks);
     if (has_pacemaker && (!protection_reopen(protection, start->vm, why) ||
                           !protection_claim(protection, start->vm, why)))
         return failure_or(why, CODE_HA);
@@ -262,11 +262,13 @@ static bool start_placed(struct start *start, struct text *why)
 }
 
 // Without corosync there is no other host.
-static bool is_in_cluster(void)
+static bool settle_anywhere(struct start *start, struct text *why)
 {
     CLEANUP_FREE struct nodes *nodes = memory_new(sizeof(*nodes));
-    TEXT(ignored, 1); // a corosync that does not answer counts as none
-    return nodes_read(nodes, &ignored);
+    if (start->wish->is_anywhere && !nodes_read_if_running(nodes, why))
+        return false;
+    start->is_anywhere = nodes->count > 0;
+    return true;
 }
 
 static bool start_somewhere(struct start *start, struct text *why)
@@ -275,7 +277,8 @@ static bool start_somewhere(struct start *start, struct text *why)
     if (start->wish->is_anywhere && start->wish->host != NULL)
         return failure(why, CODE_USAGE, "give either --any or --on, not both");
     start->host_name = start->wish->host;
-    start->is_anywhere = start->wish->is_anywhere && is_in_cluster();
+    if (!settle_anywhere(start, why))
+        return false;
     if (!start->wish->skips_ha && !protection_open(protection, start->vm, why))
         return failure_or(why, CODE_HA);
     if (!start->is_anywhere && start->host_name == NULL && protection->resource == NULL &&
@@ -319,7 +322,7 @@ static bool run(struct start *start, struct text *why)
     const struct vm *vm = start->vm;
     if (!vm_check_no_template(vm, why)) // before Pacemaker or another host is asked
         return failure_or(why, CODE_START);
-    if (!start_somewhere(start, why))
+    if (!jobs_check_site(vm->directory, start->remarks, why) || !start_somewhere(start, why))
         return false;
     if (vm_state_is_emulated(vm))
         warn_of_emulation(vm, start->remarks);

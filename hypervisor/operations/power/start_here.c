@@ -22,6 +22,7 @@
 #include "hypervisor/vm/hardware/bridge.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/status/run_record.h"
+#include "hypervisor/vm/vm_drives.h"
 
 static bool settle_baseline(struct vm *vm, const struct remarks *remarks, struct text *why)
 {
@@ -39,8 +40,26 @@ static bool settle_baseline(struct vm *vm, const struct remarks *remarks, struct
     return true;
 }
 
+// A guest is better off without its CD than not running. On a full volume the description keeps the
+// image's name, but the supervisor gets the one in memory.
+static void eject_lost_media(struct vm *vm, const struct remarks *remarks)
+{
+    for (unsigned drive = 0; drive < MACHINE_CDROMS_MAX; drive++) {
+        TEXT(how, 2 * PATH_MAX);
+        TEXT(problem, 2 * PATH_MAX);
+        if (!vm_medium_is_lost(vm, drive, &how))
+            continue;
+        remark_warning(remarks, "%s starts with an empty drive: %s", vm->name, how.bytes);
+        vm_event(vm->directory, vm->id, EVENT_WARNING, "ha.eject", "is started without its CD: %s",
+                 how.bytes);
+        if (!vm_medium_set(vm, drive, NULL, &problem) || !vm_save(vm, vm->directory, &problem))
+            remark_problem(remarks, "%s", problem.bytes);
+    }
+}
+
 static bool settle(struct vm *vm, const struct remarks *remarks, struct text *why)
 {
+    eject_lost_media(vm, remarks);
     return start_checks_pass(vm, START_NOW, why) && vm_settle_here(vm, why) &&
            memory_pool_admit(vm, why) && card_pool_claim(vm, vm_id_find, why) &&
            settle_baseline(vm, remarks, why);

@@ -12,22 +12,41 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/remarks.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/operations/declared.h"
 #include "hypervisor/operations/deleting/delete.h"
 #include "hypervisor/operations/deleting/undelete.h"
 #include "hypervisor/operations/devices/attach.h"
 #include "hypervisor/operations/moving/disk_move.h"
 #include "hypervisor/operations/rename.h"
+#include "hypervisor/operations/snapshots/revert_job.h"
+#include "hypervisor/vm/catalog/vm_remains.h"
+#include "hypervisor/vm/job/remains.h"
 #include "hypervisor/vm/job/vm_job.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/trash/trash.h"
-#include "hypervisor/vm/vm_remains.h"
 
 enum { PATIENCE_MS = 15000, WHY_BYTES = 3 * PATH_MAX };
 
 static vm_job_settler *const settlers[VM_JOB_KINDS] = {
-    [VM_JOB_DELETE] = delete_settle,   [VM_JOB_UNDELETE] = undelete_settle,
-    [VM_JOB_RENAME] = rename_settle,   [VM_JOB_RELOCATE] = rename_settle,
-    [VM_JOB_DISK_ADD] = attach_settle, [VM_JOB_DISK_MOVE] = disk_move_settle,
+    [VM_JOB_DELETE] = delete_settle,           [VM_JOB_UNDELETE] = undelete_settle,
+    [VM_JOB_RENAME] = rename_settle,           [VM_JOB_RELOCATE] = rename_settle,
+    [VM_JOB_DISK_ADD] = attach_settle,         [VM_JOB_DISK_MOVE] = disk_move_settle,
+    [VM_JOB_CREATE] = remains_settle_creation, [VM_JOB_SNAPSHOT] = remains_settle_snapshot,
+    [VM_JOB_REVERT] = revert_settle,           [VM_JOB_DECLARE] = declared_settle,
+    [VM_JOB_MIGRATE] = vm_job_settle_nothing,  [VM_JOB_SAVE] = vm_job_settle_nothing,
 };
+
+// The lock on a name is a file, which a killed command leaves.
+static bool settle_and_free_names(struct vm_job *job, struct text *why)
+{
+    TEXT(busy, WHY_BYTES); // whoever has the name now removes that file
+    if (!settlers[job->kind](job, why))
+        return false;
+    machine_directory_remove_unfinished(job->directory, &busy);
+    if (*job->record.destination != '\0')
+        machine_directory_remove_unfinished(job->record.destination, &busy);
+    return true;
+}
 
 // One that has only come too early is no failure.
 static bool settle(struct vm_job *job, struct text *why)
@@ -40,7 +59,7 @@ static bool settle(struct vm_job *job, struct text *why)
         job->record.was_adopted = true;
         vm_job_save(job, &ignored);
     }
-    if (vm_job_end(job, settlers[job->kind], &problem) || problem.code == CODE_BUSY)
+    if (vm_job_end(job, settle_and_free_names, &problem) || problem.code == CODE_BUSY)
         return true;
     text_fail(why, problem.code, "%s cannot be ended yet: %s", subject.bytes, problem.bytes);
     return false;
@@ -86,10 +105,11 @@ static void take_jobs(const struct turn *turn, bool takes_own, struct json_objec
         VM_JOB(job);
         TEXT(problem, WHY_BYTES);
         if (vm_job_adopt(&job, turn->volume, turn->ids.each[i], &problem) != VM_JOB_ABANDONED ||
-            job.kind == VM_JOB_KINDS || is_own(turn, &job) != takes_own ||
-            (!takes_own && job.record.was_adopted))
+            job.kind == VM_JOB_KINDS || job.kind == VM_JOB_DECLARE ||
+            is_own(turn, &job) != takes_own || (!takes_own && job.record.was_adopted))
             continue;
-        bool is_deletion = job.kind == VM_JOB_DELETE && vm_remains_exist(turn->directory);
+        bool is_deletion = (job.kind == VM_JOB_DELETE || job.kind == VM_JOB_CREATE) &&
+                           vm_remains_exist(turn->directory);
         if (!settle(&job, &problem) && takes_own)
             json_add_text(result, "problem", problem.bytes);
         else if (takes_own && is_deletion)
@@ -137,7 +157,7 @@ static void describe(const struct vm_job *job, enum vm_job_state state, struct j
     json_add_text(row, "id", job->id);
     json_add_text(row, "command", job->record.kind);
     json_add_text(row, "directory", job->directory);
-    json_add_text(row, "vm_id", job->record.vm_id);
+    json_add_text(row, "vm_id", job->kind != VM_JOB_CREATE ? job->record.vm_id : NULL);
     json_add_text(row, "node", job->record.host);
     json_add_number(row, "started_ms", job->record.started_ms);
     json_add_text(row, "state", state == VM_JOB_RUNNING ? "running" : "interrupted");

@@ -14,8 +14,8 @@ bool recover_volume(const char *volume, struct text *why);
 
 // Before a command changes the VM in `directory`, which need not exist. It tries that VM's jobs,
 // and those of its volume that only their own command has tried. The command never fails for it,
-// and waits for some seconds at most. Returns whether it has removed what a deletion had left
-// there.
+// and waits for some seconds at most. Returns whether it has removed what a deletion or a
+// creation had left there. A declaration may take longer, and is left to target_lock.
 bool recover_before_change(const char *directory, const struct remarks *remarks);
 
 // Adds a row to the array `rows` for each job on any volume, and a sentence to the array `problems`

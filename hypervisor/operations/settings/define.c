@@ -15,6 +15,7 @@
 #include "hypervisor/link/vm_presence.h"
 #include "hypervisor/operations/change.h"
 #include "hypervisor/operations/settings/alter.h"
+#include "hypervisor/operations/target.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/files/revision.h"
@@ -149,8 +150,10 @@ bool define_run(const char *target, const char *file, const char *revision, stru
     bool is_new = path_named_mkdir(target, 0755) == 0;
     if (!vm_find(&vm, target, why))
         return false;
-    bool is_done = vm_lock(&vm, why) && vm_presence_check_gone(&vm, why) &&
-                   vm_check_no_template(&vm, why) && revision_check_stored(revision, &vm, why) &&
+    JOB_LOCK(lock);
+    bool is_done = target_lock(&lock, vm.directory, JOB_EXCLUSIVE, why) && vm_lock(&vm, why) &&
+                   vm_presence_check_gone(&vm, why) && vm_check_no_template(&vm, why) &&
+                   revision_check_stored(revision, &vm, why) &&
                    replace(vm.directory, input, file, NULL, why);
     if (is_new && !is_done)
         remove_unless_defined(&vm);
@@ -171,9 +174,11 @@ static bool is_as_it_was(struct vm *vm, struct json_object *before, struct text 
 
 bool define_edited(struct vm *vm, const char *file, struct text *why)
 {
+    JOB_LOCK(lock);
     CHANGE_SCOPE(vm);
     CLEANUP_JSON struct json_object *before = vm_describe(vm);
     CLEANUP_CLOSE int input = vm_open_input(file, why);
-    return input >= 0 && vm_presence_take_stopped(vm, why) && is_as_it_was(vm, before, why) &&
+    return input >= 0 && target_lock(&lock, vm->directory, JOB_EXCLUSIVE, why) &&
+           vm_presence_take_stopped(vm, why) && is_as_it_was(vm, before, why) &&
            replace(vm->directory, input, file, vm, why);
 }

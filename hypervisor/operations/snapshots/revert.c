@@ -12,33 +12,16 @@
 #include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/power/start.h"
 #include "hypervisor/operations/power/stop.h"
 #include "hypervisor/operations/snapshots/revert_checks.h"
+#include "hypervisor/operations/snapshots/revert_job.h"
 #include "hypervisor/operations/snapshots/snapshot_take.h"
 #include "hypervisor/operations/target.h"
 #include "hypervisor/storage/moving/outside_disks.h"
 #include "hypervisor/vm/catalog/snapshot.h"
-#include "hypervisor/vm/catalog/snapshot_tree.h"
-#include "hypervisor/vm/vm_drives.h"
-#include "hypervisor/vm/vm_parts.h"
-
-// A shared CD image is not part of a snapshot, and may have been removed since, or have stayed on
-// the volume that the VM has left.
-static bool eject_missing_medium(struct vm *vm, unsigned drive, const struct remarks *remarks,
-                                 struct text *why)
-{
-    const char *file = vm->machine.cdroms[drive].file;
-    struct stat medium, home;
-    if (file == NULL)
-        return true;
-    bool exists = stat(file, &medium) == 0;
-    if (exists ? stat(vm->directory, &home) != 0 || home.st_dev == medium.st_dev : errno != ENOENT)
-        return true;
-    remark_warning(remarks, "the CD image %s %s, so the drive is empty", file,
-                   exists ? "is not on the VM's volume" : "no longer exists");
-    return vm_medium_set(vm, drive, NULL, why) && vm_save(vm, vm->directory, why);
-}
+#include "hypervisor/vm/job/job_lock.h"
 
 // The snapshot has its own description, perhaps with another engine.
 static bool check_bandwidth(const struct vm *vm, const struct revert_wish *wish, struct text *why)
@@ -70,41 +53,13 @@ static bool check_stopped(const struct vm *vm, const char *name, struct text *wh
     return true;
 }
 
-static void note_detached(const struct vm *vm, const struct paths *before,
-                          const struct remarks *remarks)
-{
-    struct stat found;
-    for (size_t i = 0; i < before->count; i++) {
-        if (vm_find_disk(vm, before->each[i]) == -1 && stat(before->each[i], &found) == 0)
-            remark_note(remarks,
-                        "The snapshot does not use %s, which is detached now and keeps its data; "
-                        "see `lunvm disk list %s`.",
-                        before->each[i], vm->name);
-    }
-}
-
 static bool revert_stopped(struct vm *vm, const struct revert_wish *wish,
                            const struct remarks *remarks, struct text *why)
 {
     if (!vm_take(vm, why) || !check_stopped(vm, wish->snapshot, why))
         return failure_or(why, CODE_SNAPSHOT);
-    if (!check_bandwidth(vm, wish, why))
-        return false;
-    CLEANUP_PATHS struct paths attached = {.count = 0};
-    for (unsigned i = 0; i < vm->disk_count; i++)
-        paths_add(&attached, vm->disks[i]);
-    saved_state_release_detached(vm);
-    int state = snapshot_lock_state(vm, true);
-    bool is_reverted = outside_disks_revert(vm, wish->snapshot, why);
-    cleanup_close_descriptor(&state);
-    if (!is_reverted)
-        return failure_or(why, CODE_SNAPSHOT);
-    note_detached(vm, &attached, remarks);
-    snapshot_note_done(vm, &(struct snapshot_note){.name = wish->snapshot, .is_current = true},
-                       remarks);
-    if (!eject_missing_medium(vm, 0, remarks, why) || !eject_missing_medium(vm, 1, remarks, why))
-        return failure_or(why, CODE_SNAPSHOT);
-    return true;
+    return check_bandwidth(vm, wish, why) &&
+           (revert_job_run(vm, wish->snapshot, remarks, why) || failure_or(why, CODE_SNAPSHOT));
 }
 
 // For a VM that ran before a revert which has failed; `outcome` follows its name. In another
@@ -164,7 +119,8 @@ static bool revert_running_here(struct vm *vm, const struct revert_wish *wish,
     CLEANUP_FREE struct vm *then = memory_new(sizeof(*then));
     if (!revert_check_running(vm, wish->snapshot, then, why))
         return failure_or(why, CODE_SNAPSHOT);
-    bool may_start = start_check_again(vm, then, why);
+    bool may_start =
+        start_check_again(vm, then, why) && jobs_check_site(vm->directory, remarks, why);
     vm_unload(then);
     return may_start && check_bandwidth(vm, wish, why) && stop_and_revert(vm, wish, remarks, why);
 }
@@ -175,6 +131,7 @@ static bool revert_running_on(const char *host, const struct vm *vm, const struc
 {
     const struct start_order order = {
         .directory = vm->directory, .id = vm->id, .snapshot = wish->snapshot, .wish = wish->start};
+    job_lock_leave_all();
     return (snapshot_find(vm, wish->snapshot, why) &&
             host_request_start(host, &order, remarks, why)) ||
            failure_or(why, CODE_SNAPSHOT);

@@ -14,6 +14,7 @@
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/snapshot_tree.h"
 #include "hypervisor/vm/files/vm_notes.h"
+#include "hypervisor/vm/job/remains.h"
 
 enum { WHY_BYTES = PATH_MAX + 500 };
 
@@ -87,13 +88,17 @@ bool snapshot_take(struct vm *vm, const struct snapshot_wish *wish, struct snaps
 {
     CLEANUP_FREE struct vm_notes *notes = memory_new(sizeof(*notes));
     struct stop_request stop;
+    JOB_LOCK(lock);
+    VM_JOB(job);
     *result = (struct snapshot_result){.has_disks_only = false};
     if ((wish->description != NULL && !parse_description(wish->description, notes, why)) ||
-        (wish->memory != NULL && !target_require(vm, ENGINE_MOVES, why)))
+        (wish->memory != NULL && !target_require(vm, ENGINE_MOVES, why)) ||
+        (*vm->id != '\0' && !job_lock_take(&lock, vm->directory, vm->id, JOB_COPY, true, why)))
         return false;
     CLEANUP_CLOSE int state = snapshot_lock_state(vm, false);
     stop_request_init(&stop);
-    if ((state >= 0 && !vm_reload(vm, why)) || !snapshot_prepare(vm, wish->name, why))
+    if ((state >= 0 && !vm_reload(vm, why)) || !snapshot_prepare(vm, wish->name, why) ||
+        !vm_job_begin(&job, VM_JOB_SNAPSHOT, vm, why))
         return failure_or(why, CODE_SNAPSHOT);
     bool is_done = wish->memory != NULL ? memory_copy_run(vm, COPY_TO_SNAPSHOT, wish->name,
                                                           wish->memory, &stop, remarks, why)
@@ -101,7 +106,7 @@ bool snapshot_take(struct vm *vm, const struct snapshot_wish *wish, struct snaps
     if (is_done && !wish->is_state)
         snapshot_note_done(vm, &(struct snapshot_note){wish->name, notes->text, .is_current = true},
                            remarks);
-    return is_done;
+    return remains_end_snapshot(&job, is_done);
 }
 
 bool snapshot_describe(const struct vm *vm, const char *name, const char *description,
@@ -114,5 +119,8 @@ bool snapshot_describe(const struct vm *vm, const char *name, const char *descri
 
 bool snapshot_remove(const struct vm *vm, const char *name, struct text *why)
 {
-    return snapshot_delete(vm, name, why) || failure_or(why, CODE_SNAPSHOT);
+    VM_JOB(job);
+    return (snapshot_find(vm, name, why) && vm_job_begin(&job, VM_JOB_SNAPSHOT, vm, why) &&
+            remains_end_snapshot(&job, snapshot_delete(vm, name, why))) ||
+           failure_or(why, CODE_SNAPSHOT);
 }

@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,9 +15,10 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/storage/copying/snapshots_copy.h"
+#include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 
@@ -27,9 +30,11 @@ struct copied_file {
     struct stat found; // the source, at that time
 };
 
+enum source_kind { IN_USE, AT_REST, SNAPSHOT };
+
 struct round {
     struct directory_copy *copy;
-    bool is_at_rest;
+    enum source_kind kind;
     struct text *below; // the entry at hand
 };
 
@@ -40,11 +45,73 @@ void directory_copy_deinit(struct directory_copy *copy)
         free(copy->files[i].name);
     }
     free(copy->files);
-    copy->files = NULL;
-    copy->count = 0;
+    json_object_put(copy->added);
+    paths_deinit(&copy->bases);
+    cleanup_close_descriptor(&copy->stage);
+}
+
+void copied_pair_close(struct copied_pair *pair)
+{
+    cleanup_close_descriptor(&pair->from);
+    cleanup_close_descriptor(&pair->to);
+    *pair = (struct copied_pair){-1, -1};
+}
+
+static int copy_link(int from, int to, const char *name)
+{
+    char target[PATH_MAX] = "";
+    struct stat status;
+    return fstatat(from, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+                   readlinkat(from, name, target, sizeof(target) - 1) > 0 &&
+                   symlinkat(target, to, name) == 0 &&
+                   fchownat(to, name, status.st_uid, status.st_gid, AT_SYMLINK_NOFOLLOW) == 0
+               ? 0
+               : -errno;
 }
 
 // --- one file ------------------------------------------------------------------------------------
+
+static struct copied_pair open_pair(const struct directory_copy *copy, const char *snapshot,
+                                    const char *name, dev_t device)
+{
+    struct stat status;
+    TEXT(below, PATH_MAX);
+    text_add(&below, MACHINE_SNAPSHOTS "/%s/%s", snapshot, name);
+    struct copied_pair pair = {snapshot_open(copy->vm, snapshot, name, O_RDONLY),
+                               path_beneath_open(copy->stage, below.bytes, O_RDONLY, 0)};
+    struct persistent_id own = {.text = ""}, copied = {.text = ""};
+    CLEANUP_CLOSE int from = snapshot_open(copy->vm, snapshot, "", O_PATH | O_DIRECTORY);
+    below.bytes[strlen(MACHINE_SNAPSHOTS "/") + strlen(snapshot)] = '\0';
+    CLEANUP_CLOSE int to = path_beneath_open(copy->stage, below.bytes, O_PATH | O_DIRECTORY, 0);
+    // The name may have gone to another snapshot since it was copied.
+    if (below.truncated || pair.to < 0 || fstat(pair.from, &status) != 0 ||
+        status.st_dev != device || persistent_id_read(from, &own) != 0 ||
+        persistent_id_read(to, &copied) != 0 || strcmp(own.text, copied.text) != 0)
+        copied_pair_close(&pair);
+    return pair;
+}
+
+// The file `name` of one of the bases that has the most in common with `file`.
+static struct copied_pair find_base(const struct directory_copy *copy, const char *name, int file)
+{
+    struct copied_pair best = {-1, -1};
+    struct stat status;
+    uint64_t least_bytes = UINT64_MAX;
+    for (size_t i = 0; i < copy->bases.count && fstat(file, &status) == 0; i++) {
+        struct copied_pair pair = open_pair(copy, copy->bases.each[i], name, status.st_dev);
+        uint64_t bytes = 0;
+        if (pair.from >= 0 &&
+            (copy->bases.count == 1 || file_copy_count(pair.from, file, &bytes) == 0) &&
+            bytes < least_bytes) {
+            copied_pair_close(&best);
+            best = pair;
+            least_bytes = bytes;
+        } else {
+            copied_pair_close(&pair);
+        }
+    }
+    return best;
+}
 
 static struct copied_file *find_file(struct directory_copy *copy, const char *name)
 {
@@ -81,7 +148,7 @@ static int open_copy(const struct round *round, struct copied_file *file, int so
     *file = (struct copied_file){.name = file->name, .base = -1};
     int result = path_beneath_remove_tree(folder, name, MACHINE_SNAPSHOTS);
     to = result == 0 ? path_beneath_open(folder, name, O_RDWR | O_CREAT | O_EXCL, 0600) : result;
-    struct copied_pair base = snapshots_copy_find_base(round->copy->snapshots, file->name, source);
+    struct copied_pair base = find_base(round->copy, file->name, source);
     if (to >= 0 && base.to >= 0 && file_copy_clone(base.to, to) == 0) {
         file->base = base.from;
         base.from = -1;
@@ -90,21 +157,36 @@ static int open_copy(const struct round *round, struct copied_file *file, int so
     return to;
 }
 
-// `home` is the source's directory.
+static int set_times(int to, const struct stat *found)
+{
+    return futimens(to, (const struct timespec[]){found->st_atim, found->st_mtim}) == 0 ? 0
+                                                                                        : -errno;
+}
+
+static int copy_immutability(int from, int to)
+{
+    int flags = 0;
+    bool is_immutable = ioctl(from, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_IMMUTABLE_FL) != 0;
+    return !is_immutable || ioctl(to, FS_IOC_SETFLAGS, &(int){FS_IMMUTABLE_FL}) == 0 ? 0 : -errno;
+}
+
+// `home` is the source's directory. The file of a snapshot is copied once, so nothing is kept of
+// it.
 static int copy_file(const struct round *round, int home, int from, int folder, const char *name)
 {
-    struct copier *copier = round->copy->snapshots->copier;
-    struct copied_file *file = find_file(round->copy, round->below->bytes);
+    struct copier *copier = round->copy->copier;
+    struct copied_file once = {.name = round->below->bytes, .base = -1};
+    struct copied_file *file = round->kind == SNAPSHOT ? &once : find_file(round->copy, once.name);
     struct stat found;
     // Its extent map must show every write.
-    if (fstat(from, &found) != 0 || (round->is_at_rest && fsync(from) != 0))
+    if (fstat(from, &found) != 0 || (round->kind == AT_REST && fsync(from) != 0))
         return -errno;
     if (found.st_dev != file->found.st_dev) {
         cleanup_close_descriptor(&file->base);
         file->base = -1;
     }
-    CLEANUP_CLOSE int clone = round->is_at_rest ? -1 : make_clone(home, from);
-    if (clone < 0 && !round->is_at_rest)
+    CLEANUP_CLOSE int clone = round->kind == IN_USE ? make_clone(home, from) : -1;
+    if (clone < 0 && round->kind == IN_USE)
         return clone;
     int source = clone >= 0 ? clone : from;
     CLEANUP_CLOSE int to = open_copy(round, file, source, folder, name);
@@ -113,8 +195,10 @@ static int copy_file(const struct round *round, int home, int from, int folder, 
     if (result == 0 && (found.st_ino != file->found.st_ino ||
                         memcmp(&found.st_ctim, &file->found.st_ctim, sizeof(found.st_ctim)) != 0))
         result = file_copy_attributes(from, to);
-    if (result == 0 && futimens(to, (const struct timespec[]){found.st_atim, found.st_mtim}) != 0)
-        result = -errno;
+    if (result == 0)
+        result = set_times(to, &found);
+    if (result == 0 && round->kind == SNAPSHOT)
+        result = copy_immutability(from, to);
     cleanup_close_descriptor(&file->base);
     file->base = result == 0 ? clone : -1;
     file->found = found;
@@ -154,7 +238,7 @@ static int remove_surplus(const struct round *round, int to, const struct paths 
                           unsigned depth)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
-    int result = snapshots_copy_list(to, &names);
+    int result = paths_add_entries(&names, to, ".");
     for (size_t i = 0; i < names.count && result == 0; i++) {
         const char *name = names.each[i];
         if (!paths_have(wanted, name) &&
@@ -166,30 +250,44 @@ static int remove_surplus(const struct round *round, int to, const struct paths 
 
 static int copy_folder(const struct round *round, int from, int to, unsigned depth);
 
+// It gets the time from before the listing: a snapshot with memory gets its state later.
+// NOLINTNEXTLINE(misc-no-recursion): at most DEPTH_MAX deep
+static int copy_inner_folder(const struct round *round, int from, int to, unsigned depth)
+{
+    struct stat found;
+    if (fstat(from, &found) != 0)
+        return -errno;
+    int result = copy_folder(round, from, to, depth + 1);
+    if (result == 0)
+        result = file_copy_attributes(from, to);
+    return result == 0 ? set_times(to, &found) : result;
+}
+
 // NOLINTNEXTLINE(misc-no-recursion): at most DEPTH_MAX deep
 static int copy_entry(const struct round *round, int from, int to, const char *name, unsigned depth)
 {
     struct stat status, copied;
     if (fstatat(from, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
         return -errno;
-    if (S_ISREG(status.st_mode)) {
-        CLEANUP_CLOSE int file = path_beneath_open(from, name, O_RDONLY, 0);
+    bool is_annexed =
+        round->kind == SNAPSHOT && S_ISLNK(status.st_mode) && annex_is_link(from, name);
+    if (S_ISREG(status.st_mode) || is_annexed) {
+        CLEANUP_CLOSE int file = is_annexed ? annex_open(from, name, O_RDONLY)
+                                            : path_beneath_open(from, name, O_RDONLY, 0);
         return file >= 0 ? copy_file(round, from, file, to, name) : file;
     }
     bool stays = S_ISDIR(status.st_mode) && fstatat(to, name, &copied, AT_SYMLINK_NOFOLLOW) == 0 &&
                  S_ISDIR(copied.st_mode);
     int result = stays ? 0 : path_beneath_remove_tree(to, name, MACHINE_SNAPSHOTS);
     if (result != 0 || !S_ISDIR(status.st_mode))
-        return result == 0 && S_ISLNK(status.st_mode) ? snapshots_copy_link(from, to, name)
-                                                      : result;
+        return result == 0 && S_ISLNK(status.st_mode) ? copy_link(from, to, name) : result;
     if (!stays && mkdirat(to, name, 0700) != 0)
         return -errno;
     CLEANUP_CLOSE int inner_from = path_beneath_open(from, name, O_RDONLY | O_DIRECTORY, 0);
     CLEANUP_CLOSE int inner_to = path_beneath_open(to, name, O_RDONLY | O_DIRECTORY, 0);
-    result = inner_from < 0 ? inner_from
-             : inner_to < 0 ? inner_to
-                            : copy_folder(round, inner_from, inner_to, depth + 1);
-    return result == 0 ? file_copy_attributes(inner_from, inner_to) : result;
+    if (inner_from < 0 || inner_to < 0)
+        return inner_from < 0 ? inner_from : inner_to;
+    return copy_inner_folder(round, inner_from, inner_to, depth);
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): at most DEPTH_MAX deep
@@ -198,7 +296,7 @@ static int copy_folder(const struct round *round, int from, int to, unsigned dep
     CLEANUP_PATHS struct paths names = {.count = 0};
     struct text *below = round->below;
     size_t length = below->length;
-    int result = depth > DEPTH_MAX ? -ENAMETOOLONG : snapshots_copy_list(from, &names);
+    int result = depth > DEPTH_MAX ? -ENAMETOOLONG : paths_add_entries(&names, from, ".");
     if (result == 0)
         result = remove_surplus(round, to, &names, depth);
     for (size_t i = 0; i < names.count && result == 0; i++) {
@@ -223,26 +321,31 @@ static int copy_added(const struct round *round, const char *path, const char *n
     CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
     int result = file >= 0 ? path_of_found(file, real) : file;
     CLEANUP_CLOSE int home = result == 0 ? path_named_parent(real, last) : result;
-    return home >= 0 ? copy_file(round, home, file, round->copy->snapshots->stage, name) : home;
+    return home >= 0 ? copy_file(round, home, file, round->copy->stage, name) : home;
 }
 
 bool directory_copy_round(struct directory_copy *copy, bool is_at_rest)
 {
-    const struct snapshots_copy *snapshots = copy->snapshots;
     TEXT(below, PATH_MAX);
-    const struct round round = {copy, is_at_rest, &below};
-    CLEANUP_CLOSE int folder = vm_open(snapshots->vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    int result = folder >= 0 ? copy_folder(&round, folder, snapshots->stage, 0) : folder;
+    const struct round round = {copy, is_at_rest ? AT_REST : IN_USE, &below};
+    CLEANUP_CLOSE int folder = vm_open(copy->vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    int result = folder >= 0 ? copy_folder(&round, folder, copy->stage, 0) : folder;
     json_object_object_foreach(copy->added, path, name)
     {
         if (result == 0)
             result = copy_added(&round, path, json_object_get_string(name));
     }
     if (result != 0)
-        text_fail(snapshots->why, result == -ECANCELED ? CODE_CANCELLED : code_of_errno(result),
+        text_fail(copy->why, result == -ECANCELED ? CODE_CANCELLED : code_of_errno(result),
                   "cannot copy %s of %s: %s%s", below.length > 0 ? below.bytes : "the files",
-                  snapshots->vm->name, path_beneath_error_text(result),
+                  copy->vm->name, path_beneath_error_text(result),
                   result == -ENOSPC && !is_at_rest ? " (a running VM needs some on both volumes)"
                                                    : "");
     return result == 0;
+}
+
+int directory_copy_snapshot(struct directory_copy *copy, const struct copied_pair *folders,
+                            struct text *below)
+{
+    return copy_inner_folder(&(struct round){copy, SNAPSHOT, below}, folders->from, folders->to, 0);
 }

@@ -4,16 +4,27 @@
 // clones have no names, so they go when the process ends.
 #pragma once
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "base/host/paths.h"
 
+struct copier;
 struct json_object;
-struct snapshots_copy;
+struct text;
+struct vm;
+
+// A file of the VM, and its copy.
+struct copied_pair {
+    int from, to; // -1: there is none
+};
+void copied_pair_close(struct copied_pair *pair);
 
 struct directory_copy {
-    const struct snapshots_copy *snapshots; // its VM, stage, copier and `why` are this one's too
-    struct json_object *added;              // by path, the names of files from elsewhere
-    const char *const *skipped;             // top-level names that neither side is asked for
+    const struct vm *vm;
+    int stage; // the new directory, or -1
+    struct copier *copier;
+    struct text *why;
+    struct paths bases;         // snapshots that the stage has; a new copy begins as one of theirs
+    struct json_object *added;  // by path, the names of files from elsewhere
+    const char *const *skipped; // top-level names that neither side is asked for
     // Private.
     struct copied_file *files;
     size_t count;
@@ -23,4 +34,9 @@ struct directory_copy {
 // `is_at_rest` spares the clones; a round after that one copies everything again. False with one
 // sentence in `why`.
 bool directory_copy_round(struct directory_copy *copy, bool is_at_rest);
+// Fills an empty directory with a snapshot's files, also those in its annexes. 0 or -errno, and
+// then `below` names the entry.
+int directory_copy_snapshot(struct directory_copy *copy, const struct copied_pair *folders,
+                            struct text *below);
+// Also releases `stage`, `bases` and `added`.
 void directory_copy_deinit(struct directory_copy *copy);

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/import/source.h"
 
@@ -24,10 +25,8 @@ static bool list_one(const char *folder, struct paths *files, struct paths *fold
 {
     struct dirent **entries;
     int count = scandir(folder, &entries, NULL, versionsort);
-    if (count < 0) {
-        text_fail(why, code_of_errno(errno), "%s: %s", folder, strerror(errno));
-        return false;
-    }
+    if (count < 0)
+        return failure_of_errno(why, folder);
     for (int i = 0; i < count; i++) {
         struct stat found;
         TEXT(path, PATH_MAX);

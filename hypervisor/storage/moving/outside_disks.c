@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/moving/outside_disks.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -17,19 +17,19 @@
 #include "fs/protocol/annex/annex.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/storage/moving/reverted_ids.h"
+#include "hypervisor/storage/moving/reverted_records.h"
 #include "hypervisor/storage/moving/unused_disks.h"
-#include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
-#include "hypervisor/vm/disk_serials.h"
+#include "hypervisor/vm/record/disk_owner.h"
+#include "hypervisor/vm/upgrade_gate.h"
 #include "hypervisor/vm/vm_access.h"
 #include "vhd/host/name.h"
 
 // A file of the snapshot, copied and waiting for its name.
 struct staged {
-    const char *member;
+    const char *member, *id;
     const struct vm_disk *disk; // that it replaces; NULL: it replaces a link in the directory
     char name[NAME_MAX + 1];
     int folder, file;
@@ -40,13 +40,6 @@ static bool fail(const char *path, int result, struct text *why)
 {
     text_fail(why, code_of_errno(result), "%s: %s", path, path_beneath_error_text(result));
     return false;
-}
-
-static bool read_list(const struct vm *vm, const char *snapshot, struct json_object **list,
-                      struct text *why)
-{
-    CLEANUP_CLOSE int file = snapshot_open(vm, snapshot, VM_DISK_LIST, O_RDONLY);
-    return vm_disks_parse_list(vm, snapshot, file, list, why);
 }
 
 static bool is_annexed(const struct vm *vm, const char *snapshot, const char *member)
@@ -62,7 +55,9 @@ static bool fill(struct staged *staged, int from, int model, struct text *why)
     struct stat status;
     progress_init(&copier.progress);
     progress_begin(&copier.progress, staged->member, "B");
-    draft_init(&staged->draft, staged->folder, ".", ".partial");
+    staged->draft = (struct draft){.folder = staged->folder};
+    (void)snprintf(staged->draft.name, sizeof(staged->draft.name), ".%s.partial", staged->id);
+    unlinkat(staged->folder, staged->draft.name, 0); // of a revert that was killed
     staged->file = staged->folder >= 0 ? draft_open(&staged->draft) : staged->folder;
     int result = staged->file >= 0 ? file_copy(&copier, -1, from, staged->file) : staged->file;
     if (result == 0)
@@ -104,15 +99,13 @@ static bool is_left_link(const struct vm *vm, const char *path)
 // Each link of this revert has been replaced by now.
 static void remove_left_links(const struct vm *vm)
 {
-    struct dirent **entries = NULL;
+    CLEANUP_PATHS struct paths names = {.count = 0};
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
-    int count = folder >= 0 ? scandirat(folder, ".", &entries, NULL, NULL) : -1;
-    for (int i = 0; i < count; i++) {
-        if (annex_is_link(folder, entries[i]->d_name))
-            vm_remove_file(vm, entries[i]->d_name);
-        free(entries[i]);
+    (void)paths_add_entries(&names, folder, "."); // no VM starts on a link that stays
+    for (size_t i = 0; i < names.count; i++) {
+        if (annex_is_link(folder, names.each[i]))
+            vm_remove_file(vm, names.each[i]);
     }
-    free((void *)entries);
 }
 
 // NULL if the member cannot take the place of its disk.
@@ -134,18 +127,16 @@ static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_
 
 // `staged->file` stays -1 if the revert of the directory is enough for this member.
 static bool stage(struct staged *staged, const struct vm *vm, const char *snapshot,
-                  const struct vm_disks *disks, struct json_object *list, struct json_object *entry,
-                  struct text *why)
+                  const struct vm_disks *disks, const struct disk_record *record, struct text *why)
 {
-    char real[PATH_MAX], id[PERSISTENT_ID_BYTES];
-    *staged = (struct staged){.member = json_text(entry, "file"), .folder = -1, .file = -1};
-    if (!json_flag(entry, "outside"))
+    char real[PATH_MAX];
+    *staged = (struct staged){.member = record->file, .id = record->id, .folder = -1, .file = -1};
+    if (!record->was_outside)
         return true;
     CLEANUP_CLOSE int from = snapshot_open(vm, snapshot, staged->member, O_RDONLY);
     if (from < 0)
         return fail(staged->member, from, why);
-    vm_disks_id_in(disks, list, staged->member, id);
-    staged->disk = find_replaced(vm, disks, id, staged->member, from);
+    staged->disk = find_replaced(vm, disks, record->id, staged->member, from);
     if (staged->disk == NULL)
         return !is_annexed(vm, snapshot, staged->member) || fill_inside(staged, vm, from, why);
     CLEANUP_CLOSE int present = path_named_open(staged->disk->path, O_RDONLY, 0);
@@ -159,17 +150,18 @@ static bool put_back(struct vm *vm, const struct vm_disks *disks, struct staged 
                      struct text *why)
 {
     char member[VM_PATH_BYTES];
+    if (staged->disk != NULL) // first, or a kill would leave a file that is nobody's
+        disk_owner_write_open(staged->file, disks->records.vm_id, staged->disk->id);
     if (!publish(staged, why))
         return false;
     if (staged->disk == NULL)
         return true;
     const char *path = staged->disk->path;
-    disk_owner_write(path, disks->vm_id, staged->disk->id);
     vm_path(vm, staged->member, member);
     for (unsigned i = 0; i < vm->disk_count; i++) {
         if (strcmp(vm->disks[i], member) != 0)
             continue;
-        if (!disk_serials_inherit(vm, member, path, why) || !vm_access_grant(vm, path, why))
+        if (!vm_access_grant(vm, path, why))
             return false;
         vm_forget(vm, vm->disks[i]);
         vm->disks[i] = vm_keep(vm, path);
@@ -205,56 +197,50 @@ static bool free_replaced(const struct vm *vm, const char *snapshot, const struc
     return true;
 }
 
+// A revert converts a VM of an earlier release.
+static bool read_both(const struct vm *vm, const char *snapshot, struct vm_disks *disks,
+                      struct disk_records *then, struct text *why)
+{
+    return vm_record_read(vm, snapshot, then, why) && vm_disks_read(vm, disks, why) &&
+           (!disks->records.is_earlier || upgrade_gate_check(vm->directory, why));
+}
+
 bool outside_disks_check_revert(const struct vm *vm, const char *snapshot, struct vm *then,
                                 struct text *why)
 {
     VM_DISKS(disks);
-    CLEANUP_JSON struct json_object *list = NULL;
-    return snapshot_check_revert(vm, snapshot, why) && read_list(vm, snapshot, &list, why) &&
-           vm_disks_read(vm, &disks, why) &&
+    DISK_RECORDS(records);
+    return snapshot_check_revert(vm, snapshot, why) &&
+           read_both(vm, snapshot, &disks, &records, why) &&
            free_replaced(vm, snapshot, &disks, unused_disk_free_unless_saved, why) &&
            snapshot_load(then, vm, snapshot, why);
-}
-
-static bool revert_directory(struct vm *vm, struct reverted_ids *ids, struct text *why)
-{
-    bool is_done = reverted_ids_store(ids, why) && snapshot_revert(vm, ids->snapshot, why);
-    if (is_done)
-        reverted_ids_confirm(ids);
-    else
-        reverted_ids_undo(ids);
-    return is_done;
 }
 
 bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
 {
     VM_DISKS(disks);
-    TEXT(ignored, 1); // a revert works on a full volume too
-    CLEANUP_JSON struct json_object *list = NULL;
-    if (!read_list(vm, snapshot, &list, why))
+    DISK_RECORDS(then);
+    TEXT(ignored, 1); // lunfs refuses an owned disk, and the next change updates the records
+    CLEANUP_PATHS struct paths passing = {.count = 0};
+    if (!read_both(vm, snapshot, &disks, &then, why) || !return_replaced(vm, snapshot, &disks, why))
         return false;
-    struct reverted_ids ids = {.vm = vm, .disks = &disks, .snapshot = snapshot, .list = list};
-    unsigned count = json_count(list, "disks"), staged_count = 0;
-    CLEANUP_FREE struct staged *all = memory_new((count + 1) * sizeof(*all));
-    bool is_done = vm_disks_read(vm, &disks, why) && return_replaced(vm, snapshot, &disks, why);
-    if (is_done) // lunfs refuses a disk that keeps its owner
-        free_replaced(vm, snapshot, &disks, unused_disk_free, &ignored);
-    if (is_done && !vm_disks_are_plain(&disks)) // those that the snapshot lacks become unused
-        vm_disks_record(vm->directory, &(struct vm_disks_change){.detaches = true}, &ignored);
-    for (; is_done && staged_count < count; staged_count++)
-        is_done = stage(&all[staged_count], vm, snapshot, &disks, list,
-                        json_element(list, "disks", staged_count), why);
-    for (unsigned i = 0; i < staged_count; i++) {
-        if (all[i].disk != NULL)
-            paths_add(&ids.passing, all[i].member);
+    free_replaced(vm, snapshot, &disks, unused_disk_free, &ignored);
+    size_t count = 0;
+    CLEANUP_FREE struct staged *all = memory_new((then.count + 1) * sizeof(*all));
+    bool is_done = true;
+    for (; is_done && count < then.count; count++) {
+        is_done = stage(&all[count], vm, snapshot, &disks, &then.each[count], why);
+        if (all[count].disk != NULL)
+            paths_add(&passing, all[count].member);
     }
-    is_done = is_done && revert_directory(vm, &ids, why);
-    for (unsigned i = 0; i < staged_count; i++) {
+    is_done = is_done && reverted_records_revert(vm, snapshot, &disks, &then, &passing, why);
+    for (size_t i = 0; i < count; i++) {
         is_done = is_done && (all[i].file < 0 || put_back(vm, &disks, &all[i], why));
         discard(&all[i]);
     }
-    if (is_done)
+    if (is_done) {
         remove_left_links(vm);
-    reverted_ids_deinit(&ids);
+        vm_record_update(vm, &ignored);
+    }
     return is_done;
 }

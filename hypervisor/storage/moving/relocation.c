@@ -16,6 +16,7 @@
 #include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_record.h"
 
 // --- the paths in a description ------------------------------------------------------------------
 
@@ -142,16 +143,35 @@ static bool enter_stage(struct vm *staged, const struct vm *vm, const struct vm_
     return staged->lock >= 0;
 }
 
+// `names` has each disk that the VM owns, but for those on other storage.
+static bool carry_records(const struct vm *vm, const struct vm_transfer *transfer,
+                          struct disk_records *records, struct text *why)
+{
+    if (!vm_record_read(vm, NULL, records, why))
+        return false;
+    vm_record_complete(vm, records);
+    json_object_object_foreach(transfer->names, path, name)
+    {
+        disk_records_move(records, path, json_object_get_string(name));
+    }
+    for (size_t i = 0; i < records->count; i++) // none is detached
+        records->each[i].is_attached = false;
+    text_copy(records->directory, sizeof(records->directory), transfer->stage);
+    return true;
+}
+
 bool relocation_commit(struct vm *vm, const struct vm_transfer *transfer,
                        const struct vm_runner *runner, struct text *why)
 {
     CLEANUP_FREE struct vm *staged = memory_new(sizeof(*staged));
+    DISK_RECORDS(records);
     if (strcmp(vm->directory, transfer->source) != 0) {
         text_fail(why, CODE_BUSY, "another command has renamed or moved this VM, to %s",
                   vm->directory);
         return false;
     }
-    if (!enter_stage(staged, vm, transfer, runner, why))
+    if (!carry_records(vm, transfer, &records, why) ||
+        !enter_stage(staged, vm, transfer, runner, why))
         return false;
     run_record_set_protected(staged, run_record_is_protected(vm));
     if (runner != NULL)
@@ -160,7 +180,8 @@ bool relocation_commit(struct vm *vm, const struct vm_transfer *transfer,
     rename_pending(staged, transfer->names);
     CLEANUP_JSON struct json_object *pending = staged->pending;
     (void)pending;
-    if (!vm_save(staged, transfer->stage, why) || !vm_transfer_commit(transfer, why)) {
+    if (!vm_record_save(staged, records.is_earlier ? NULL : &records, why) ||
+        !vm_transfer_commit(transfer, why)) {
         close(staged->lock);
         return false;
     }

@@ -8,14 +8,18 @@
 // after a gap are used only if it cannot have done so.
 #include "hypervisor/storage/restoring/backup_salvage.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "hypervisor/errors/codes.h"
 
 enum {
@@ -27,7 +31,16 @@ enum {
 
 enum gap { GAP_NONE, GAP_OF_DATA, GAP_UNKNOWN };
 
+// The ranges of the stream whose reads have failed.
+struct misses {
+    struct miss {
+        uint64_t at, length;
+    } * each;
+    size_t count;
+};
+
 struct salvage {
+    struct misses *misses;
     struct backup_input input;
     struct backup_target *target;
     uint64_t size, at; // of the stream
@@ -40,27 +53,80 @@ struct salvage {
     uint64_t done; // the end of its last change
 };
 
+// --- outages -------------------------------------------------------------------------------------
+
+static void add_miss(const struct salvage *s, uint64_t at, uint64_t length)
+{
+    s->misses->each = memory_resize(s->misses->each, s->misses->count + 1, sizeof(struct miss));
+    s->misses->each[s->misses->count++] = (struct miss){at, length};
+}
+
+static ssize_t read_at(const struct salvage *s, void *bytes, size_t length, uint64_t at)
+{
+    ssize_t count = pread(s->input.stream.file, bytes, length, (off_t)at);
+    if (count < (ssize_t)length && at + length <= s->size)
+        add_miss(s, at, length);
+    return count;
+}
+
+// 0 if it can be read now.
+static int read_again(const struct salvage *s, struct miss miss)
+{
+    for (ssize_t count = 1; count > 0 && miss.length > 0;
+         miss.at += (uint64_t)count, miss.length -= (uint64_t)count) {
+        count = pread(s->input.stream.file, s->input.stream.bytes,
+                      MIN(miss.length, (uint64_t)SEARCH_BYTES), (off_t)miss.at);
+        if (count < 0)
+            return errno;
+    }
+    return 0;
+}
+
+static bool is_bad_block(int error)
+{
+    return error == EIO || error == EUCLEAN || error == EBADMSG || error == ENODATA;
+}
+
+// A bad sector fails each time, while its file system answers before and after.
+static bool check_no_outage(const struct salvage *s)
+{
+    struct statfs status;
+    bool is_damage = s->misses->count == 0 || fstatfs(s->input.stream.file, &status) == 0;
+    for (size_t i = 0; is_damage && i < s->misses->count; i++)
+        is_damage = is_bad_block(read_again(s, s->misses->each[i])) &&
+                    fstatfs(s->input.stream.file, &status) == 0;
+    if (!is_damage)
+        text_fail(s->target->why, CODE_PLACE,
+                  "the backup's storage has failed for a while, which is no damage; try again");
+    return is_damage;
+}
+
 // --- finding sections ----------------------------------------------------------------------------
 
 static bool read_head(const struct salvage *s, uint64_t at, struct section_head_wire *head)
 {
-    return pread(s->input.stream.file, head, HEAD_BYTES, (off_t)at) == HEAD_BYTES &&
-           section_head_is_valid(head);
+    return read_at(s, head, HEAD_BYTES, at) == HEAD_BYTES && section_head_is_valid(head);
 }
 
 static bool read_section(struct salvage *s, uint64_t at)
 {
     struct section_stream *from = &s->input.stream;
     text_init(from->why, from->why->bytes, from->why->capacity);
-    return lseek(from->file, (off_t)at, SEEK_SET) >= 0 && section_get(from);
+    struct section_head_wire head;
+    from->error = 0;
+    if (lseek(from->file, (off_t)at, SEEK_SET) >= 0 && section_get(from))
+        return true;
+    if (from->error != 0 && at < s->size)
+        add_miss(s, at, HEAD_BYTES + (read_head(s, at, &head) ? le32_get(head.length) : 0));
+    return false;
 }
 
 static void read_index(struct salvage *s)
 {
     const struct section_stream *from = &s->input.stream;
     le32_t length;
-    if (pread(from->file, &length, sizeof(length), (off_t)(s->size - sizeof(length))) ==
-            sizeof(length) &&
+    if (s->size > sizeof(length) &&
+        read_at(s, &length, sizeof(length), s->size - sizeof(length)) == sizeof(length) &&
         read_section(s, s->size - le32_get(length) - HEAD_BYTES) && section_is(from, "end") &&
         from->length > sizeof(length))
         s->index = json_parse((const char *)from->bytes, from->length - sizeof(length),
@@ -85,7 +151,8 @@ static uint64_t find_section(const struct salvage *s)
 {
     uint8_t *bytes = s->input.stream.bytes;
     for (uint64_t at = s->at; at < s->size; at += SEARCH_BYTES) {
-        ssize_t count = pread(s->input.stream.file, bytes, SEARCH_BYTES + HEAD_BYTES, (off_t)at);
+        ssize_t count =
+            read_at(s, bytes, MIN((uint64_t)SEARCH_BYTES + HEAD_BYTES, s->size - at), at);
         for (ssize_t i = 1; i + HEAD_BYTES <= count; i++) {
             struct section_head_wire head;
             memcpy(&head, bytes + i, HEAD_BYTES);
@@ -206,12 +273,18 @@ static bool read_all(struct salvage *s, struct progress *progress, bool *is_dama
 
 bool backup_salvage(int file, struct backup_target *target, bool *is_damaged)
 {
-    struct stat found;
+    struct stat found = {.st_size = 0};
+    struct misses misses = {.count = 0};
     struct progress progress;
     TEXT(problem, NAME_MAX);
-    struct salvage s = {.target = target,
-                        .size =
-                            file >= 0 && fstat(file, &found) == 0 ? (uint64_t)found.st_size : 0};
+    if (file >= 0 && fstat(file, &found) != 0) {
+        text_fail(target->why, CODE_PLACE, "the backup's storage does not answer: %s",
+                  strerror(errno));
+        return false;
+    }
+    struct salvage s = {.misses = &misses,
+                        .target = target,
+                        .size = S_ISREG(found.st_mode) ? (uint64_t)found.st_size : 0};
     section_stream_open(&s.input.stream, fcntl(file, F_DUPFD_CLOEXEC, 0), "the backup", &problem);
     s.input.stream.version = BACKUP_COMPRESSED_VERSION;
     *is_damaged = false;
@@ -220,6 +293,9 @@ bool backup_salvage(int file, struct backup_target *target, bool *is_damaged)
     progress_begin(&progress, "salvaging", "B");
     bool is_done = read_all(&s, &progress, is_damaged);
     progress_clear(&progress);
+    if (is_done && s.size > 0 && !check_no_outage(&s))
+        is_done = *is_damaged = false;
+    free(misses.each);
     if (is_done)
         end_file(&s);
     json_object_put(s.index);

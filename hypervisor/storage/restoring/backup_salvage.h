@@ -6,5 +6,5 @@
 #include "hypervisor/storage/restoring/backup_target.h"
 
 // `file` stays the caller's, and is negative for a backup that is missing. Ends this backup in the
-// target. False with a sentence in the target's `why`, but never for damage.
+// target. False with a sentence in the target's `why`, as after an outage, but never for damage.
 bool backup_salvage(int file, struct backup_target *target, bool *is_damaged);

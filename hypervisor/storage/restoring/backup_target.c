@@ -15,6 +15,7 @@
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/restoring/lost_ranges.h"
 #include "hypervisor/vm/vm_parts.h"
+#include "hypervisor/vm/vm_record.h"
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20, SENTENCE_BYTES = VM_PATH_BYTES + NAME_MAX };
 
@@ -213,7 +214,7 @@ static bool write_description(struct backup_target *target, struct vm *vm)
     }
     if (!backup_drop_devices(vm, &names, &target->warnings) && vm->disk_count == disk_count)
         return write_text(target, VM_DESCRIPTION, target->description);
-    CLEANUP_JSON struct json_object *changed = vm_describe(vm);
+    CLEANUP_JSON struct json_object *changed = vm_record_encode(vm, NULL);
     const char *text = json_record_encode(changed, BACKUP_JSON_STYLE, NULL);
     if (text == NULL)
         text_fail(target->why, CODE_DESCRIPTION,

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
@@ -19,11 +20,6 @@ enum {
     SAMPLES = 64,
     SAMPLE_BYTES = 4096,
 };
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 bool vmdk_fail_to_read(const struct vhd_file *file, int error, struct text *why)
 {
@@ -80,7 +76,7 @@ void vmdk_chain_cut_base(struct vmdk_chain *chain, uint64_t bytes)
     size_t count = 0;
     CHECK(!base->is_loaded);
     for (base->bytes = 0; count < base->extent_count && base->bytes < bytes; count++) {
-        base->extents[count].bytes = least(base->extents[count].bytes, bytes - base->bytes);
+        base->extents[count].bytes = MIN(base->extents[count].bytes, bytes - base->bytes);
         base->bytes += base->extents[count].bytes;
     }
     base->extent_count = count;
@@ -127,8 +123,8 @@ static bool load_flat(struct vmdk_image *image, const struct vmdk_extent *extent
         int result = vhd_file_find_data(file, at, &begin, &end);
         if (result < 0)
             return vmdk_fail_to_read(file, result, why);
-        begin = least(begin, last);
-        end = end > begin ? least(end, last) : last;
+        begin = MIN(begin, last);
+        end = end > begin ? MIN(end, last) : last;
         const struct vmdk_run hole = {start + at - first, begin - at, NULL, 0};
         const struct vmdk_run data = {start + begin - first, end - begin, file, begin};
         if (!vmdk_image_add_run(image, hole, why) || !vmdk_image_add_run(image, data, why))
@@ -201,10 +197,10 @@ bool vmdk_chain_find(const struct vmdk_chain *chain, unsigned first, unsigned en
             return true;
         const struct vmdk_run *next = find_run(image, offset);
         if (next == NULL || next->offset > offset) {
-            run->bytes = least(run->bytes, (next != NULL ? next->offset : image->bytes) - offset);
+            run->bytes = MIN(run->bytes, (next != NULL ? next->offset : image->bytes) - offset);
             continue;
         }
-        run->bytes = least(run->bytes, next->offset + next->bytes - offset);
+        run->bytes = MIN(run->bytes, next->offset + next->bytes - offset);
         run->file = next->file;
         run->file_offset = next->file_offset + (offset - next->offset);
         return true;
@@ -230,7 +226,7 @@ static bool add_samples(struct vhd_file *file, uint64_t count, uint32_t *sum, st
     uint8_t sample[SAMPLE_BYTES];
     uint64_t step = (file->size_bytes / count / SAMPLE_BYTES + 1) * SAMPLE_BYTES;
     for (uint64_t at = 0; at < file->size_bytes; at += step) {
-        size_t bytes = least(SAMPLE_BYTES, file->size_bytes - at);
+        size_t bytes = MIN(SAMPLE_BYTES, file->size_bytes - at);
         int result = vhd_file_read(file, at, sample, bytes);
         if (result < 0)
             return vmdk_fail_to_read(file, result, why);

@@ -5,6 +5,7 @@
 #include "hypervisor/storage/vmdk/merge.h"
 
 #include <pthread.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -37,11 +38,6 @@ struct merging {
     struct text *why;
 };
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 // --- what there is to write ----------------------------------------------------------------------
 
 static uint64_t disk_bytes(const struct vmdk_merge *merge)
@@ -63,7 +59,7 @@ static bool find_next(const struct vmdk_merge *merge, uint64_t offset, struct vm
         bool is_defined = vmdk_chain_find(merge->chain, merge->first, merge->end, offset, run) ||
                           merge->first == 0;
         if (merge->regions != NULL)
-            run->bytes = least(run->bytes, rest);
+            run->bytes = MIN(run->bytes, rest);
         if (is_defined && (run->file != NULL || !merge->is_target_new))
             return true;
     }
@@ -95,7 +91,7 @@ static size_t take_batch(struct merging *merging, struct vmdk_run runs[BATCH_RUN
             break;
         }
         if (run->file != NULL) {
-            run->bytes = least(run->bytes, room);
+            run->bytes = MIN(run->bytes, room);
             room -= run->bytes;
             merging->taken_bytes += run->bytes;
         }
@@ -121,7 +117,7 @@ static int write_sparsely(const struct vmdk_merge *merge, uint64_t offset, const
     for (size_t begin = 0, end = 0; begin < bytes && result == 0; begin = end) {
         bool is_zero = false;
         for (size_t part; end < bytes; end += part) {
-            part = least(bytes - end, unit - (offset + end) % unit);
+            part = MIN(bytes - end, unit - (offset + end) % unit);
             bool is_hole =
                 (merge->is_target_new || part == unit) && memory_is_zero(from + end, part);
             if (end > begin && is_hole != is_zero)
@@ -176,7 +172,7 @@ static void *work(void *context)
     pthread_mutex_lock(&merging->mutex);
     if (merging->failed_offset == UINT64_MAX)
         text_fail(merging->why, why.code, "%s", why.bytes);
-    merging->failed_offset = least(merging->failed_offset, runs->offset);
+    merging->failed_offset = MIN(merging->failed_offset, runs->offset);
     pthread_mutex_unlock(&merging->mutex);
     return NULL;
 }
@@ -202,7 +198,7 @@ static bool run_round(struct merging *merging)
     int result = vhd_file_flush(merge->target);
     if (result < 0)
         return fail_to_write(result, why);
-    uint64_t done = least(merging->cursor, merging->failed_offset);
+    uint64_t done = MIN(merging->cursor, merging->failed_offset);
     bool is_noted =
         !has_rounds || done == disk_bytes(merge) || merge->checkpoint(merge->context, done, why);
     return is_noted && !has_failed;

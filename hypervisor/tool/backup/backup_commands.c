@@ -18,8 +18,8 @@ static const struct cli_option place_options[] = {
     {.name = "backup", .value = "DIRECTORY", .help = "A mounted directory for backups"},
     {.name = "restic",
      .value = "REPOSITORY",
-     .help = "A repository of restic for backups: /DIRECTORY, sftp:USER@HOST:/DIRECTORY or "
-             "s3:https://HOST/BUCKET"},
+     .help = "A repository of restic for backups: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, "
+             "s3:https://HOST/BUCKET or rest:https://HOST/PATH"},
     {.name = "datastore", .value = "DIRECTORY", .help = "A directory with VMs to import"},
     {.name = "vmfs", .value = "DEVICE", .help = "A VMFS LUN with VMs to import"},
     {.name = "site",
@@ -33,8 +33,21 @@ static const struct cli_option place_options[] = {
      .help = "With --restic: the repository's password (default: a new one, which is shown once)"},
     {.name = "credentials",
      .value = "FILE",
-     .help = "With S3: lines for AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY="},
-    {.name = "ca-file", .value = "FILE", .help = "With S3: the certificate of a private CA"},
+     .help = "Lines for AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY=, or for "
+             "RESTIC_REST_USERNAME= and RESTIC_REST_PASSWORD="},
+    {.name = "ca-file",
+     .value = "FILE",
+     .help = "With S3 or REST: the certificate of a private CA"},
+    {0},
+};
+
+static const struct cli_option append_options[] = {
+    {.name = "append-only", .help = "Never delete backups there; the backup server expires them"},
+    {0},
+};
+
+static const struct cli_option set_options[] = {
+    {.name = "no-append-only", .help = "Let jobs and commands delete backups there again"},
     {0},
 };
 
@@ -53,7 +66,9 @@ const struct cli_command tool_place_command = {
                 "lunvm place add lyon --site lyon1,lyon2:/vm\n",
     .subcommands = CLI_COMMANDS(
         SUBCOMMAND("add", BACKUP_PLACE_ADD, "PLACE", "Register a place for the whole cluster",
-                   place_options, tool_outcome_options),
+                   place_options, append_options, tool_outcome_options),
+        SUBCOMMAND("set", BACKUP_PLACE_SET, "PLACE", "Change a place for backups", append_options,
+                   set_options, tool_outcome_options),
         SUBCOMMAND("remove", BACKUP_PLACE_REMOVE, "PLACE", "Forget a place, and keep its files",
                    remove_options, tool_outcome_options),
         SUBCOMMAND("list", BACKUP_PLACE_LIST, NULL, "List the places", cli_json_options),
@@ -92,6 +107,9 @@ static const struct cli_option job_options[] = {
      .repeats = true,
      .help = "Back up the VMs in this folder and below it"},
     {.name = "all", .help = "Back up all VMs"},
+    {.name = "library",
+     .value = "on|off",
+     .help = "Also back up the ISO and cloud images in library/ of each volume (default: off)"},
     {.name = "exclude-vm", .value = "NAME", .repeats = true, .help = "Leave this VM out"},
     {.name = "exclude-disk",
      .value = "NAME:DISK",
@@ -104,7 +122,7 @@ static const struct cli_option job_options[] = {
      .help = "When an interval begins, in UTC: 02:30, 'sat 02:30', or none (default: none)"},
     {.name = "keep",
      .value = "N",
-     .help = "Least number of backups of each VM to keep (default: 7)"},
+     .help = "Keep the last backup of each of N intervals, and the N newest (default: 7)"},
     {.name = "keep-daily",
      .value = "N",
      .help = "Also keep the last backup of each of N days (default: 0)"},
@@ -127,6 +145,13 @@ static const struct cli_option job_options[] = {
 
 static const struct cli_option run_options[] = {
     {.name = "full", .help = "Make full backups"},
+    {.name = "vm", .value = "NAME", .help = "Back up only this VM; the job stays due"},
+    {0},
+};
+
+static const struct cli_option prune_options[] = {
+    {.name = "now",
+     .help = "Also complete the deletions and the lower retention that could still be undone"},
     {0},
 };
 
@@ -150,7 +175,8 @@ const struct cli_command tool_backup_job_command = {
         SUBCOMMAND("run", BACKUP_JOB_RUN, "JOB", "Run a job now", run_options,
                    tool_outcome_options),
         SUBCOMMAND("prune", BACKUP_JOB_PRUNE, "JOB",
-                   "Delete the backups that a job no longer keeps", tool_outcome_options),
+                   "Delete the backups that a job no longer keeps", prune_options,
+                   tool_outcome_options),
         SUBCOMMAND("run-due", BACKUP_JOB_RUN_DUE, NULL, "Run the jobs that are due",
                    tool_outcome_options)),
 };
@@ -161,9 +187,23 @@ static const struct cli_option recover_options[] = {
     {.name = "take-over", .help = "The original is gone: continue its jobs, alerts and rules"},
     {.name = "rehearse", .help = "Restore nothing that acts outside this cluster or starts VMs"},
     {.name = "dry-run", .help = "Only check, and list the VMs"},
+    {.name = "list", .help = "Only list the generations of the settings"},
+    {.name = "kit", .value = "FILE", .help = "Use the places in this output of 'catalog kit'"},
+    {.name = "without",
+     .value = "PLACE",
+     .repeats = true,
+     .help = "Do without this place, or the site with this host, which is lost"},
+    {.name = "before",
+     .value = "TIME",
+     .help = "Use only older backups and settings, such as '2030-01-15 14:30' or '2d ago'"},
+    {.name = "as-of",
+     .value = "GENERATION",
+     .help = "Use the settings with this number or ID, and exactly the backups that they name"},
     {.name = "key-file", .value = "FILE", .help = "The password of a repository of restic"},
-    {.name = "credentials", .value = "FILE", .help = "With S3: as for 'place add'"},
-    {.name = "ca-file", .value = "FILE", .help = "With S3: the certificate of a private CA"},
+    {.name = "credentials", .value = "FILE", .help = "With S3 or REST: as for 'place add'"},
+    {.name = "ca-file",
+     .value = "FILE",
+     .help = "With S3 or REST: the certificate of a private CA"},
     {.name = "ssh-config", .value = "FILE", .help = "With SFTP: configuration file for ssh"},
     {.name = "volume",
      .value = "[OLD=]MOUNT",
@@ -176,12 +216,31 @@ static const struct cli_option recover_options[] = {
     {.name = "cluster",
      .value = "ID",
      .help = "One of several clusters in the place; none restores all VMs and no settings"},
-    {.name = "generation", .value = "N", .help = "Use older settings (default: the newest)"},
+    {.name = "generation",
+     .value = "N",
+     .help = "Use older settings with the newest backups; a number or an ID"},
     {.name = "users",
      .help = "Replace this cluster's own users and permissions",
      .details = "A rehearsal restores users only with this option, and never tokens."},
     {.name = "no-ha", .help = "Leave out the settings of high availability"},
     {.name = "ignore-space", .help = "Begin although the VMs may not fit"},
+    {0},
+};
+
+static const struct cli_option expire_options[] = {
+    {.name = "keep-within",
+     .value = "DURATION",
+     .help = "Keep all that is needed to recover to any time within this age (required)"},
+    {.name = "keep-daily", .value = "N", .help = "Also keep the last backup of each of N days"},
+    {.name = "keep-weekly", .value = "N", .help = "Also keep the last backup of each of N weeks"},
+    {.name = "keep-monthly", .value = "N", .help = "Also keep the last backup of each of N months"},
+    {.name = "key-file", .value = "FILE", .help = "The password of a repository of restic"},
+    {.name = "restic",
+     .value = "REPOSITORY",
+     .help = "Delete through this address; DIRECTORY is a read-only mount of it"},
+    {.name = "credentials", .value = "FILE", .help = "With --restic: credentials that can delete"},
+    {.name = "ca-file", .value = "FILE", .help = "With --restic: the certificate of a private CA"},
+    {.name = "dry-run", .help = "Delete nothing, and list when each backup has arrived"},
     {0},
 };
 
@@ -213,6 +272,7 @@ static const struct cli_option restore_options[] = {
 
 static const struct cli_option delete_options[] = {
     {.name = "yes", .help = "Confirm that the backups are to be deleted"},
+    {.name = "now", .help = "Free the space at once; it cannot be undone"},
     {.name = "no-series", .help = "Accept only the ID of a backup"},
     {.name = "with-increments", .help = "Also delete the backups that depend on this one"},
     {0},
@@ -230,8 +290,16 @@ const struct cli_command tool_catalog_command = {
                    cli_json_options),
         SUBCOMMAND("show", BACKUP_CATALOG_SHOW, "PLACE SERIES",
                    "List the backups of a series, or of the VMs with this name", cli_json_options),
-        SUBCOMMAND("recover", BACKUP_CATALOG_RECOVER, "ADDRESS",
+        SUBCOMMAND("recover", BACKUP_CATALOG_RECOVER, "[ADDRESS...]",
                    "Restore the VMs and settings of a lost cluster", recover_options,
+                   tool_outcome_options),
+        SUBCOMMAND("kit", BACKUP_CATALOG_KIT, NULL,
+                   "Print the addresses and keys that a recovery needs", NULL),
+        SUBCOMMAND("expire", BACKUP_CATALOG_EXPIRE, "DIRECTORY",
+                   "On the backup server: delete old backups of an append-only place",
+                   expire_options, cli_json_options),
+        SUBCOMMAND("set-aside", BACKUP_CATALOG_SET_ASIDE, "DIRECTORY TIME",
+                   "On the backup server: hide all that has arrived since a time",
                    tool_outcome_options),
         SUBCOMMAND("files", BACKUP_CATALOG_FILES, "PLACE BACKUP [PATH]",
                    "List a guest's file systems, or a directory such as /sda1/etc", guest_options,
@@ -248,6 +316,9 @@ const struct cli_command tool_catalog_command = {
                    "Restore a backup without writing anything", tool_outcome_options),
         SUBCOMMAND("restore", BACKUP_CATALOG_RESTORE, "PLACE BACKUP NEW",
                    "Create a VM from a backup", restore_options, tool_salvage_options,
+                   tool_outcome_options),
+        SUBCOMMAND("undelete", BACKUP_CATALOG_UNDELETE, "PLACE SERIES",
+                   "Keep the deleted backups of a series, or the chain of one backup",
                    tool_outcome_options),
         SUBCOMMAND("delete", BACKUP_CATALOG_DELETE, "PLACE SERIES",
                    "Delete all backups of a series, or the one backup with this ID", delete_options,

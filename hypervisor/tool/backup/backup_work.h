@@ -13,6 +13,7 @@ enum { WORK_WHY_BYTES = 3 * PATH_MAX };
 
 // place_work.c
 int work_place_add(const struct cli_call *call);
+int work_place_set(const struct cli_call *call);
 int work_place_remove(const struct cli_call *call);
 int work_place_list(const struct cli_call *call);
 int work_place_vms(const struct cli_call *call);
@@ -31,11 +32,17 @@ int work_job_prune(const struct cli_call *call);
 
 // recover_work.c
 int work_catalog_recover(const struct cli_call *call);
+int work_catalog_kit(const struct cli_call *call);
 
 // catalog_work.c
 int work_catalog_list(const struct cli_call *call);
 int work_catalog_show(const struct cli_call *call);
 int work_catalog_delete(const struct cli_call *call);
+int work_catalog_undelete(const struct cli_call *call);
+
+// server_work.c
+int work_catalog_expire(const struct cli_call *call);
+int work_catalog_set_aside(const struct cli_call *call);
 
 // guest_files_work.c
 int work_catalog_files(const struct cli_call *call);
@@ -53,6 +60,5 @@ int work_print(const struct cli_call *call, struct json_object *result, struct j
 // For callbacks.
 void work_say(const char *sentence);
 void work_warn(const char *sentence);
-// A time in seconds since 1970, where 0 is never: as a cell, and as a member that can be null.
+// A time in seconds since 1970, where 0 is never.
 void work_add_time_cell(struct cli_table *table, uint64_t time);
-void work_add_time(struct json_object *object, const char *name, uint64_t time);

@@ -9,6 +9,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
+#include "hypervisor/manage/backup/deletion.h"
 #include "hypervisor/manage/backup/job.h"
 #include "hypervisor/manage/backup/selection.h"
 #include "hypervisor/manage/places/place.h"
@@ -116,7 +117,7 @@ static void add_disk(struct layout_list *excluded, const struct vm *vm,
             return;
     }
     struct job_disk *entry = layout_list_add(excluded, &job_disk_layout);
-    text_copy(entry->vm_id, sizeof(entry->vm_id), disks->vm_id);
+    text_copy(entry->vm_id, sizeof(entry->vm_id), disks->records.vm_id);
     text_copy(entry->id, sizeof(entry->id), disk->id);
     layout_string_set(&entry->directory, vm->directory);
     layout_string_set(&entry->file, basename(disk->path));
@@ -257,6 +258,7 @@ static bool take_values(const struct cli_call *call, struct job_settings *job, s
                       &job->keep.periods[RETENTION_MONTH], why) &&
            take_switch(call, "compress", &job->compress, why) &&
            take_count(cli_value(call, "full-every"), &full_every, &job->full_every, why) &&
+           take_switch(call, "library", &job->library, why) &&
            take_switch(call, "verify", &job->verify, why) &&
            take_switch(call, "enabled", &job->enabled, why);
 }
@@ -281,6 +283,16 @@ static void set_defaults(struct job_settings *job, uint64_t now)
     job->verify = job->enabled = true;
 }
 
+static void announce_lower(const struct backup_job *job)
+{
+    TEXT(detail, EVENT_MESSAGE_BYTES);
+    text_add(&detail, "its former retention applies for %d more days, in which you can set it back",
+             DELETION_GRACE_DAYS);
+    tool_say("%s: %s", job->record.name, detail.bytes);
+    backup_job_post(job, EVENT_WARNING, "backup.deleted", "may keep fewer backups now; ",
+                    detail.bytes);
+}
+
 int work_job_change(const struct cli_call *call)
 {
     BACKUP_JOB(job);
@@ -301,11 +313,15 @@ int work_job_change(const struct cli_call *call)
                                job.record.name, &why)) {
         return tool_fail_why(CODE_BACKUP, &why);
     }
+    const struct retention_policy before = backup_job_policy(&job);
     settings->changed = now;
     if (!take_values(call, settings, &why))
         return tool_refuse("%s", why.bytes);
+    bool is_lower = !is_new && deletion_note_retention(&job, &before);
     bool is_done = take_place(cli_value(call, "place"), settings, &why) &&
                    take_choice(call, settings, &why) && take_exclusions(call, settings, &why) &&
                    (!is_new || backup_job_make_files(&job, &why)) && backup_job_store(&job, &why);
+    if (is_done && is_lower)
+        announce_lower(&job);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
 }

@@ -6,19 +6,17 @@
 #include "hypervisor/tool/backup/backup_commands.h"
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/events/command_rows.h"
 
-static const struct cli_program program = {
-    .root = {.name = "lunvm",
-             .summary = "Run backup jobs for lunvm",
-             .subcommands = CLI_COMMANDS(&tool_place_command, &tool_backup_job_command,
-                                         &tool_catalog_command, &tool_replicate_command)},
-    .usage_exit_code = TOOL_EXIT_USAGE,
-    .usage_suffix = CODE_SUFFIX_USAGE,
+static const struct cli_command root = {
+    .name = "lunvm",
+    .summary = "Run backup jobs for lunvm",
+    .subcommands = CLI_COMMANDS(&tool_place_command, &tool_backup_job_command,
+                                &tool_catalog_command, &tool_replicate_command),
 };
 
 static int (*const works[BACKUP_COMMAND_COUNT])(const struct cli_call *) = {
     [BACKUP_PLACE_ADD] = work_place_add,
+    [BACKUP_PLACE_SET] = work_place_set,
     [BACKUP_PLACE_REMOVE] = work_place_remove,
     [BACKUP_PLACE_LIST] = work_place_list,
     [BACKUP_PLACE_VMS] = work_place_vms,
@@ -34,6 +32,9 @@ static int (*const works[BACKUP_COMMAND_COUNT])(const struct cli_call *) = {
     [BACKUP_CATALOG_LIST] = work_catalog_list,
     [BACKUP_CATALOG_SHOW] = work_catalog_show,
     [BACKUP_CATALOG_RECOVER] = work_catalog_recover,
+    [BACKUP_CATALOG_KIT] = work_catalog_kit,
+    [BACKUP_CATALOG_EXPIRE] = work_catalog_expire,
+    [BACKUP_CATALOG_SET_ASIDE] = work_catalog_set_aside,
     [BACKUP_CATALOG_FILES] = work_catalog_files,
     [BACKUP_CATALOG_EXTRACT] = work_catalog_extract,
     [BACKUP_CATALOG_OPEN] = work_catalog_open,
@@ -41,6 +42,7 @@ static int (*const works[BACKUP_COMMAND_COUNT])(const struct cli_call *) = {
     [BACKUP_CATALOG_VERIFY] = work_catalog_verify,
     [BACKUP_CATALOG_RESTORE] = work_catalog_restore,
     [BACKUP_CATALOG_DELETE] = work_catalog_delete,
+    [BACKUP_CATALOG_UNDELETE] = work_catalog_undelete,
 };
 
 static int run(const struct cli_call *call)
@@ -59,15 +61,5 @@ static int run(const struct cli_call *call)
 
 int main(int argc, char **argv)
 {
-    struct cli_call call;
-    int status = cli_parse(&program, argc, argv, &call);
-    if (status == CLI_CONTINUE) {
-        // lunvm has set the variable, but records no event.
-        unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
-        command_event_begin(lunvm_command_rows, &call);
-        status = run(&call);
-        command_event_end(status == TOOL_EXIT_OK);
-        cli_call_release(&call);
-    }
-    return tool_outcome_end(status);
+    return tool_run_helper(&root, argc, argv, run);
 }

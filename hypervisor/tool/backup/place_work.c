@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/manage/backup/job.h"
+#include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/storage/import/readers/source_vm.h"
@@ -37,6 +38,7 @@ int work_place_add(const struct cli_call *call)
                                     .key_file = cli_value(call, "key-file"),
                                     .credentials = cli_value(call, "credentials"),
                                     .ca_file = cli_value(call, "ca-file"),
+                                    .is_append_only = cli_has(call, "append-only"),
                                     .say = work_say,
                                     .warn = work_warn};
     if (wish.ssh_config != NULL && kind != PLACE_SITE && kind != PLACE_RESTIC)
@@ -44,8 +46,45 @@ int work_place_add(const struct cli_call *call)
     if ((wish.key_file != NULL || wish.credentials != NULL || wish.ca_file != NULL) &&
         kind != PLACE_RESTIC)
         return tool_refuse("--key-file, --credentials and --ca-file need --restic");
+    if (wish.is_append_only && kind != PLACE_BACKUP && kind != PLACE_RESTIC)
+        return tool_refuse("--append-only needs --backup or --restic");
     return place_add(call->operands[0], &wish, &why) ? TOOL_EXIT_OK
                                                      : tool_fail_why(CODE_PLACE, &why);
+}
+
+static bool end_append_only(const char *name, struct text *why)
+{
+    REPOSITORY(repository);
+    PLACE(place);
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    if (!place_read(&place, name, why) ||
+        (place.append_only && place_kind_of(&place) == PLACE_BACKUP &&
+         !(repository_open(&repository, name, REPOSITORY_USE, why) &&
+           series_return_catalogs(&repository, why))) ||
+        !place_set_append_only(name, false, why))
+        return false;
+    text_add(
+        &message,
+        "the place %s is no longer append-only, so its jobs delete backups by their own retention",
+        name);
+    if (place.append_only)
+        event_post(place.volume, &(struct event_post){.kind = "backup.deleted",
+                                                      .message = message.bytes,
+                                                      .user = "",
+                                                      .origin = "",
+                                                      .level = EVENT_WARNING});
+    return true;
+}
+
+int work_place_set(const struct cli_call *call)
+{
+    TEXT(why, WORK_WHY_BYTES);
+    if (cli_has(call, "append-only") == cli_has(call, "no-append-only"))
+        return tool_refuse("give either --append-only or --no-append-only");
+    return (cli_has(call, "append-only") ? place_set_append_only(call->operands[0], true, &why)
+                                         : end_append_only(call->operands[0], &why))
+               ? TOOL_EXIT_OK
+               : tool_fail_why(CODE_PLACE, &why);
 }
 
 static bool check_unused(const char *place, struct text *why)
@@ -93,6 +132,7 @@ static void describe(const struct place *place, struct json_object *row)
     json_add_text(row, "kind", place->kind);
     json_add_text(row, "address", address.bytes);
     json_add_text(row, "path", place->path);
+    json_add_flag(row, "append_only", place->append_only);
     if (place_kind_of(place) != PLACE_SITE)
         return;
     struct json_object *hosts = json_add_array(row, "hosts");
@@ -106,7 +146,8 @@ static void add_place_row(struct cli_table *table, struct json_object *row)
 {
     cli_table_add(table, "%s", json_text(row, "name"));
     cli_table_add(table, "%s", json_text(row, "kind"));
-    cli_table_add(table, "%s", json_text(row, "address"));
+    cli_table_add(table, "%s%s", json_text(row, "address"),
+                  json_flag(row, "append_only") ? " (append-only)" : "");
 }
 
 // It touches no place, because any of them may hang.

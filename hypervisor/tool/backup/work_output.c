@@ -31,6 +31,7 @@ void work_say(const char *sentence)
 void work_warn(const char *sentence)
 {
     tool_say_warning("warning: %s", sentence);
+    (void)fflush(stdout);
 }
 
 void work_add_time_cell(struct cli_table *table, uint64_t time)
@@ -40,12 +41,4 @@ void work_add_time_cell(struct cli_table *table, uint64_t time)
     bool has_stamp = time != 0 && gmtime_r(&(time_t){(time_t)time}, &utc) != NULL &&
                      strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%SZ", &utc) > 0;
     cli_table_add(table, "%s", has_stamp ? stamp : "never");
-}
-
-void work_add_time(struct json_object *object, const char *name, uint64_t time)
-{
-    if (time != 0)
-        json_add_number(object, name, time);
-    else
-        json_add_text(object, name, NULL);
 }

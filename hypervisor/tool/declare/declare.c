@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm declare: compares a VM with its options, and calls the operations that make up the
-// difference. Nothing is stored besides the VM, so a repeat continues wherever a command has ended.
-// Declarations of one VM take turns, on any hosts.
+// difference, as one job (hypervisor/operations/declared.h).
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/cli/json.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/operations/declared.h"
+#include "hypervisor/operations/recovery/recover.h"
 #include "hypervisor/operations/settings/alter.h"
+#include "hypervisor/operations/target.h"
 #include "hypervisor/store/locks.h"
 #include "hypervisor/tool/declare/declaration.h"
 #include "hypervisor/tool/declare/steps.h"
+#include "hypervisor/tool/declare/stored_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/card_pool.h"
@@ -27,6 +30,7 @@ struct declaring {
     char id[PERSISTENT_ID_BYTES]; // "" until it is known
     char directory[PATH_MAX];     // "" if there is no such VM
     bool is_dry;
+    int failed_code; // of a step
 };
 
 static bool expects(const struct declaring *declaring, const char *word)
@@ -206,37 +210,69 @@ static void report(const struct declaring *declaring, const struct steps *steps,
         tool_say("Nothing was changed.");
 }
 
+static int run_steps(struct declaring *declaring, const struct steps *steps)
+{
+    TEXT(why, WHY_BYTES);
+    if (steps_run(steps, &why))
+        return TOOL_EXIT_OK;
+    declaring->failed_code = why.code;
+    return tool_fail_why(CODE_CHANGE, &why);
+}
+
 // A step can undo a setting: detaching a disk shifts the list of buses, for example.
-static int settle(const struct declaring *declaring)
+static int settle(struct declaring *declaring)
 {
     STEPS(rest, declaring->options.call, declaring->id);
     STEPS(left, declaring->options.call, declaring->id);
-    TEXT(why, WHY_BYTES);
     int status = plan(&rest, declaring);
     if (status != TOOL_EXIT_OK || rest.count == 0)
         return status;
-    if (!steps_run(&rest, &why))
-        return tool_fail_why(CODE_CHANGE, &why);
-    status = plan(&left, declaring);
+    status = run_steps(declaring, &rest) ?: plan(&left, declaring);
     if (status != TOOL_EXIT_OK || left.count == 0)
         return status;
     return tool_fail(CODE_CHANGE, "%s: '%s' was changed, but still differs from the declaration",
                      basename(declaring->directory), json_text(json_at(left.changes, 0), "member"));
 }
 
-static int change(const struct declaring *declaring)
+static int run_as_job(struct declaring *declaring, const struct steps *steps)
+{
+    VM_JOB(job);
+    TEXT(why, WHY_BYTES);
+    struct json_object *stored = stored_call_make(steps->call, &why);
+    if (stored != NULL)
+        json_add_text(stored, "name", declaring->name);
+    if (stored == NULL || !declared_begin(&job, declaring->id, stored, &why))
+        return tool_fail_why(CODE_CHANGE, &why);
+    int status = run_steps(declaring, steps) ?: settle(declaring);
+    if (declared_end(&job, declaring->failed_code))
+        tool_warn("the service or the next command will try the rest of the declaration");
+    return status;
+}
+
+static int change(struct declaring *declaring)
 {
     STEPS(steps, declaring->options.call, declaring->id);
-    TEXT(why, WHY_BYTES);
     int status = plan(&steps, declaring);
     if (status == TOOL_EXIT_OK && steps.count > 0 && expects(declaring, "new"))
         return tool_fail(CODE_EXISTS, "%s: the VM exists already, with other settings",
                          declaring->options.call->operands[0]);
     if (status == TOOL_EXIT_OK && steps.count > 0 && !declaring->is_dry)
-        status = steps_run(&steps, &why) ? settle(declaring) : tool_fail_why(CODE_CHANGE, &why);
+        status = run_as_job(declaring, &steps);
     if (status == TOOL_EXIT_OK)
         report(declaring, &steps, false);
     return status;
+}
+
+// What the creation has not given it.
+static int complete_new(struct declaring *declaring)
+{
+    JOB_LOCK(lock);
+    STEPS(rest, declaring->options.call, declaring->id);
+    TEXT(why, WHY_BYTES);
+    if (!target_lock(&lock, declaring->directory, JOB_EXCLUSIVE, &why))
+        return tool_fail_why(CODE_CHANGE, &why);
+    int status = plan(&rest, declaring);
+    return status != TOOL_EXIT_OK || rest.count == 0 ? status : run_as_job(declaring, &rest);
 }
 
 // A dry run passes its option on.
@@ -254,7 +290,7 @@ static int create(struct declaring *declaring)
         return tool_fail_why(CODE_CHANGE, &why);
     if (!declaring->is_dry)
         text_copy(declaring->id, sizeof(declaring->id), id.text);
-    int status = declaring->is_dry ? TOOL_EXIT_OK : settle(declaring);
+    int status = declaring->is_dry ? TOOL_EXIT_OK : complete_new(declaring);
     if (status == TOOL_EXIT_OK)
         report(declaring, &steps, true);
     return status;
@@ -276,15 +312,26 @@ static int print(struct declaring *declaring)
     return TOOL_EXIT_OK;
 }
 
-// First the name and then the ID, so that no two commands wait for each other.
-static bool find_in_turn(struct declaring *declaring, struct store_lock *lock, struct text *why)
+// The key keeps two declarations from creating the same VM. An abandoned job may rename or
+// delete it.
+static bool find_in_turn(struct declaring *declaring, struct store_lock *key, struct job_lock *lock,
+                         struct text *why)
 {
     if (declaring->is_dry)
         return find(declaring, why);
-    if (*declaring->id != '\0')
-        return store_lock_take_key(lock, declaring->id, why) && find(declaring, why);
-    return store_lock_take_key(lock, basename(declaring->name), why) && find(declaring, why) &&
-           (*declaring->id == '\0' || store_lock_take_key(lock, declaring->id, why));
+    bool is_by_id = *declaring->id != '\0';
+    if (!store_lock_take_key(key, is_by_id ? declaring->id : basename(declaring->name), why) ||
+        !find(declaring, why))
+        return false;
+    if (*declaring->directory == '\0')
+        return true;
+    recover_before_change(declaring->directory, &tool_remarks);
+    if (!find(declaring, why))
+        return false;
+    return *declaring->directory == '\0' ||
+           (is_by_id
+                ? target_lock_by_id(lock, declaring->id, declaring->directory, JOB_EXCLUSIVE, why)
+                : target_lock(lock, declaring->directory, JOB_EXCLUSIVE, why));
 }
 
 // The comparison and each step read these files anew.
@@ -304,7 +351,8 @@ static int check_inputs(const struct cli_call *call)
 static int run_declare(const struct cli_call *call)
 {
     static struct declaring declaring;
-    STORE_LOCK(lock);
+    STORE_LOCK(key);
+    JOB_LOCK(lock);
     TEXT(why, WHY_BYTES);
     declaring.is_dry = cli_has(call, "dry-run");
     int status = tool_parse(call, &declaring.options);
@@ -315,9 +363,40 @@ static int run_declare(const struct cli_call *call)
         return status;
     if (cli_has(call, "print"))
         return print(&declaring);
-    if (!find_in_turn(&declaring, &lock, &why))
+    if (!find_in_turn(&declaring, &key, &lock, &why))
         return tool_fail_why(CODE_CHANGE, &why);
     return *declaring.directory != '\0' ? change(&declaring) : create(&declaring);
+}
+
+static const struct cli_program *own_program;
+
+static bool complete(const struct vm *vm, struct json_object *stored)
+{
+    static struct declaring declaring;
+    STEPS(holder, NULL, vm->id);
+    TEXT(why, WHY_BYTES);
+    struct step *options = steps_add(&holder, STEP_SET, STEP_DECLARE);
+    if (!stored_call_read(stored, options, &why))
+        return tool_fail_why(CODE_CHANGE, &why) == TOOL_EXIT_OK;
+    const struct cli_call call = {.program = own_program,
+                                  .command = &tool_declare_command,
+                                  .given = options->given,
+                                  .given_count = options->given_count,
+                                  .operands = options->operands.each,
+                                  .operand_count = 1};
+    declaring.name = json_string(stored, "name");
+    text_copy(declaring.id, sizeof(declaring.id), vm->id);
+    text_copy(declaring.directory, sizeof(declaring.directory), vm->directory);
+    if (!tool_interpret(&call, &declaring.options, &tool_remarks, &why))
+        return tool_fail_why(CODE_CHANGE, &why) == TOOL_EXIT_OK;
+    STEPS(steps, &call, declaring.id);
+    return (plan(&steps, &declaring) ?: run_steps(&declaring, &steps) ?: settle(&declaring)) == TOOL_EXIT_OK;
+}
+
+void tool_declare_offer_completion(const struct cli_program *program)
+{
+    own_program = program;
+    declared_set_completer(complete);
 }
 
 // --- command line --------------------------------------------------------------------------------

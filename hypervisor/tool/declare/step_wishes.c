@@ -149,6 +149,7 @@ static const struct {
     [STEP_LINK] = {&tool_link_command, set_link},
     [STEP_LABELS] = {&tool_label_command, label},
     [STEP_RENAME] = {&tool_rename_command, give_name},
+    [STEP_DECLARE] = {&tool_declare_command, NULL},
 };
 
 const struct cli_command *step_command(enum step_kind kind)

@@ -21,6 +21,7 @@ enum step_kind {
     STEP_LINK,
     STEP_LABELS,
     STEP_RENAME,
+    STEP_DECLARE, // the options of the declaration itself (stored_call.h)
 };
 
 // Its values are options and operands of the subcommand for that operation, because its event

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm ha, with enable and disable.
 #include "base/text.h"
-#include "hypervisor/manage/ha/agent.h"
-#include "hypervisor/manage/settings/ha_pause.h"
+#include "hypervisor/agent/agent.h"
+#include "hypervisor/manage/settings/saved_protection.h"
+#include "hypervisor/operations/ha/ha_switch.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 
 static int run_enable(const struct cli_call *call)
@@ -23,7 +24,7 @@ static int run_disable(const struct cli_call *call)
     int status = tool_parse(call, &options);
     if (status != CLI_CONTINUE)
         return status;
-    return tool_conclude(ha_pause(cli_has(call, "forget"), &tool_remarks, &why), CODE_HA, &why);
+    return tool_conclude(ha_disable(cli_has(call, "forget"), &tool_remarks, &why), CODE_HA, &why);
 }
 
 static int run_agent(const struct cli_call *call)

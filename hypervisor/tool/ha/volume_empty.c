@@ -9,7 +9,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/operations/empty.h"
+#include "hypervisor/operations/moving/empty.h"
 #include "hypervisor/tool/tool_power.h"
 
 enum { WHY_BYTES = 3 * PATH_MAX, OTHERS_NAMED = 5 };

@@ -64,7 +64,14 @@ static bool survey(void *context, const char *reference, const struct disk_impor
     return true;
 }
 
-// As newer_state_of_vmdk. A file that cannot be read is no snapshot.
+// The files with a disk's data are too large to be loaded.
+static bool may_be_descriptor(struct vmfs *vmfs, const char *path)
+{
+    CLEANUP_VMFS_FILE struct vmfs_file *file = vmfs_file_open(vmfs, path);
+    return file == NULL || file->bytes <= VMFS_MIB;
+}
+
+// As newer_state_of_vmdk.
 static struct newer_state find_newer_state(struct vmfs *vmfs, const struct vmfs_disk_file *top)
 {
     struct newer_state newer = {.is_orphan = true};
@@ -75,13 +82,15 @@ static struct newer_state find_newer_state(struct vmfs *vmfs, const struct vmfs_
     text_copy(folder, (size_t)(name - top->path) + (name == top->path), top->path);
     CLEANUP_VMFS_FILE struct vmfs_file *directory = vmfs_file_open(vmfs, folder);
     if (directory == NULL || !vmfs_directory_list(directory, &entries, &count))
-        return newer;
+        return (struct newer_state){.unread = "the disk's folder"};
     for (size_t i = 0; i < count && newer.is_orphan; i++) {
         TEXT(path, 2 * VMFS_PATH_BYTES);
         if (!source_has_ending(entries[i].name, ".vmdk") || strcmp(entries[i].name, name) == 0)
             continue;
         text_add(&path, "%.*s%s", (int)(name - top->path), top->path, entries[i].name);
         CLEANUP_FREE char *text = vmfs_file_load(vmfs, path.bytes, &bytes);
+        if (text == NULL && may_be_descriptor(vmfs, path.bytes))
+            text_copy(newer.unread, sizeof(newer.unread), entries[i].name);
         if (text == NULL || !newer_state_names_parent(text, name))
             continue;
         text_copy(newer.name, sizeof(newer.name), entries[i].name);
@@ -95,7 +104,7 @@ static struct newer_state find_newer_state_of(void *context, const char *referen
     struct vm_source *source = context;
     struct vmfs *vmfs = &source->datastore->vmfs;
     struct vmfs_disk disk;
-    struct newer_state newer = {.is_orphan = false};
+    struct newer_state newer = {.unread = "the disk's descriptor"};
     if (vmfs_disk_list(&disk, vmfs, source->vmx, reference))
         newer = find_newer_state(vmfs, disk.files);
     vmfs_disk_close(&disk);

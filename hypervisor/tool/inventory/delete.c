@@ -12,13 +12,14 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/operations/deleting/delete.h"
+#include "hypervisor/operations/target.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_power.h"
 #include "hypervisor/vm/catalog/delete_protection.h"
+#include "hypervisor/vm/catalog/vm_remains.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/trash/trash.h"
-#include "hypervisor/vm/vm_remains.h"
 
 enum { WHY_BYTES = PATH_MAX + 600 };
 
@@ -70,6 +71,7 @@ static bool is_confirmed(const struct vm *vm, bool is_final)
         escape_fprintf(stderr, "Where possible, it stays in the trash for %d days.\n", TRASH_DAYS);
     escape_fprintf(stderr, "Delete the %sVM %s? [y/N] ", vm_is_saved(vm) ? "saved " : "", vm->name);
     if (getline(&line, &capacity, stdin) < 0) {
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see CLEANUP_FREE
         (void)fputc('\n', stderr);
         return false;
     }
@@ -88,7 +90,7 @@ static bool should_ask(const struct vm *vm, const struct tool_options *options)
     return !runner.is_running;
 }
 
-// The question comes before the lock, which would keep the VM from starting until it is answered.
+// No lock is held during the question, which would keep the VM from starting or being backed up.
 static int delete_vm(struct vm *vm, const struct tool_options *options)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
@@ -100,9 +102,13 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
     if (asks && (!delete_protection_check_vm(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
                  (!wish.skips_ha && !protection_open(&protection, vm, &why))))
         return tool_fail_why(CODE_CHANGE, &why);
+    if (asks)
+        job_lock_leave_all();
     if (asks && !is_confirmed(vm, wish.is_final))
         return tool_fail(CODE_CANCELLED, "%s was not deleted", vm->name);
-    bool is_done = delete_run(vm, &wish, &is_in_trash, &tool_remarks, &why);
+    JOB_LOCK(lock);
+    bool is_done = (!asks || target_lock(&lock, vm->directory, JOB_EXCLUSIVE, &why)) &&
+                   delete_run(vm, &wish, &is_in_trash, &tool_remarks, &why);
     if (is_done)
         tool_outcome_add("in_trash", json_object_new_boolean(is_in_trash));
     return tool_conclude(is_done, CODE_CHANGE, &why);

@@ -45,18 +45,12 @@ static void print_json(const char *text)
     json_object_put(result);
 }
 
+static struct vm_notes notes;
+
 static int show_or_set(struct vm *vm, const struct tool_options *options)
 {
-    static struct vm_notes notes;
-    const char *file = cli_value(options->call, "file"), *text = options->second;
+    bool sets = cli_has(options->call, "file") || options->second != NULL;
     TEXT(why, WHY_BYTES);
-    if (file != NULL && text != NULL)
-        return tool_refuse("give either TEXT or --file, not both");
-    if (text != NULL && !vm_notes_parse(&notes, text, &why))
-        return tool_refuse("%s", why.bytes);
-    if (file != NULL && !take_file(&notes, file, &why))
-        return tool_fail_why(CODE_CHANGE, &why);
-    bool sets = file != NULL || text != NULL;
     if (!(sets ? notes_replace(vm, &notes, cli_value(options->call, "if-revision"), &why)
                : vm_notes_read(vm, &notes, &why)))
         return tool_fail_why(CODE_CHANGE, &why);
@@ -67,9 +61,22 @@ static int show_or_set(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
+// The input comes before the VM's lock, because somebody may be typing it.
 static int run_notes(const struct cli_call *call)
 {
-    return tool_on_vm(call, show_or_set);
+    struct tool_options options;
+    const char *file = cli_value(call, "file");
+    TEXT(why, WHY_BYTES);
+    int status = tool_parse(call, &options);
+    if (status != CLI_CONTINUE)
+        return status;
+    if (file != NULL && options.second != NULL)
+        return tool_refuse("give either TEXT or --file, not both");
+    if (options.second != NULL && !vm_notes_parse(&notes, options.second, &why))
+        return tool_refuse("%s", why.bytes);
+    if (file != NULL && !take_file(&notes, file, &why))
+        return tool_fail_why(CODE_CHANGE, &why);
+    return tool_on_target(&options, show_or_set);
 }
 
 static const struct cli_option notes_options[] = {

@@ -128,7 +128,7 @@ static const struct metric table[VM_METRICS] = {
 static struct json_object *gather(const void *unused)
 {
     (void)unused;
-    return health_gather(&(struct health_wish){HEALTH_AGE_MS, HEALTH_WAIT_MS});
+    return health_gather(&(struct health_wish){HEALTH_AGE_MS, HEALTH_WAIT_MS, .searches = true});
 }
 
 // Conditions with the same labels are one sample. `report` is NULL if it did not come in time.

@@ -5,18 +5,14 @@
 
 #include "hypervisor/tool/monitor/monitor_command.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/events/command_rows.h"
 
-static const struct cli_program program = {
-    .root = {.name = "lunvm",
-             .summary = "Record and show what happens to VMs and hosts",
-             .subcommands =
-                 CLI_COMMANDS(&tool_monitor_command, &tool_history_command, &tool_log_command,
-                              &tool_tasks_command, &tool_alert_command,
-                              CLI_COMMAND(.name = "host", .summary = "Manage hosts",
-                                          .subcommands = CLI_COMMANDS(&tool_monitor_command)))},
-    .usage_exit_code = TOOL_EXIT_USAGE,
-    .usage_suffix = CODE_SUFFIX_USAGE,
+static const struct cli_command root = {
+    .name = "lunvm",
+    .summary = "Record and show what happens to VMs and hosts",
+    .subcommands = CLI_COMMANDS(&tool_monitor_command, &tool_history_command, &tool_log_command,
+                                &tool_tasks_command, &tool_alert_command,
+                                CLI_COMMAND(.name = "host", .summary = "Manage hosts",
+                                            .subcommands = CLI_COMMANDS(&tool_monitor_command))),
 };
 
 static int run_alert(const struct cli_call *call)
@@ -47,15 +43,5 @@ static int run(const struct cli_call *call)
 
 int main(int argc, char **argv)
 {
-    struct cli_call call;
-    int status = cli_parse(&program, argc, argv, &call);
-    if (status == CLI_CONTINUE) {
-        // lunvm has set the variable, but records no event.
-        unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
-        command_event_begin(lunvm_command_rows, &call);
-        status = run(&call);
-        command_event_end(status == TOOL_EXIT_OK);
-        cli_call_release(&call);
-    }
-    return tool_outcome_end(status);
+    return tool_run_helper(&root, argc, argv, run);
 }

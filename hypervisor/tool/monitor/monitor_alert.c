@@ -13,7 +13,7 @@
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/alerts/message.h"
 #include "hypervisor/manage/alerts/sender.h"
-#include "hypervisor/manage/alerts/settings.h"
+#include "hypervisor/manage/alerts/state/settings.h"
 #include "hypervisor/tool/monitor/monitor_command.h"
 #include "hypervisor/tool/tool.h"
 

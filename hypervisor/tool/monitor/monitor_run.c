@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm monitor: the clock of the sampler and of the alerts. This process never touches a volume.
+// lunvm monitor: the clock of the sampler, the alerts and the health's searches. This process
+// never touches a volume.
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -10,6 +11,8 @@
 #include "base/host/clock.h"
 #include "fs/protocol/promises/abilities.h"
 #include "hypervisor/manage/alerts/sender.h"
+#include "hypervisor/manage/cluster/host_records.h"
+#include "hypervisor/manage/health/parts.h"
 #include "hypervisor/manage/history/sampler.h"
 #include "hypervisor/manage/records/local_tasks.h"
 #include "hypervisor/manage/records/record_folder.h"
@@ -32,12 +35,19 @@ static void start_round(struct child *child, void (*round)(void))
     }
 }
 
+static void search(void)
+{
+    static struct nodes nodes;
+    host_records_nodes(&nodes);
+    parts_search(nodes.each[nodes.own].name);
+}
+
 // Samples are taken at multiples of their interval by the time of day, which is where librrd's
 // steps end.
 _Noreturn static void keep_time(void)
 {
     static struct sampler sampler;
-    struct child local = {0}, stored = {0};
+    struct child local = {0}, stored = {0}, searcher = {0};
     uint64_t sampled = clock_now_ms(CLOCK_REALTIME) / SAMPLE_MS;
     for (uint64_t round_ms = clock_now_ms(CLOCK_MONOTONIC) + sender_interval_ms();;) {
         uint64_t time_ms = clock_now_ms(CLOCK_REALTIME), now_ms = clock_now_ms(CLOCK_MONOTONIC);
@@ -49,6 +59,7 @@ _Noreturn static void keep_time(void)
             round_ms = now_ms + sender_interval_ms();
             start_round(&local, sender_run_local_round);
             start_round(&stored, sender_run_stored_round);
+            start_round(&searcher, search);
         } else {
             poll(NULL, 0, (int)MIN(SAMPLE_MS - time_ms % SAMPLE_MS, round_ms - now_ms));
         }

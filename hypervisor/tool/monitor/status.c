@@ -98,7 +98,7 @@ static int run_status(const struct cli_call *call)
 {
     static const struct value_rule rule = {
         .name = "--max-age", .example = "30s", .max = HEALTH_STALE_MS / 2, .allows_zero = true};
-    struct health_wish wish = {.wait_ms = WAIT_MS};
+    struct health_wish wish = {.wait_ms = WAIT_MS, .searches = cli_has(call, "search")};
     const char *age = cli_value(call, "max-age");
     TEXT(why, WHY_BYTES);
     if (age != NULL && !value_parse_duration(age, &rule, &wish.age_ms, &why))
@@ -119,13 +119,16 @@ const struct cli_command tool_status_command = {
     .notes = "The web console, the alerts and the metrics show the same list.",
     .examples = "lunvm status\n"
                 "lunvm status --vms\n",
-    .options = {CLI_OPTIONS({.name = "vms", .help = "Also list each VM's last backup and replica"},
-                            {.name = "max-age",
-                             .value = "TIME",
-                             .help = "Accept results of this age, up to 1min (default: 0)"},
-                            {.name = "check",
-                             .help = "Exit with 4 if there is a problem, or else with 5 if "
-                                     "something could not be checked"}),
+    .options = {CLI_OPTIONS(
+                    {.name = "vms", .help = "Also list each VM's last backup and replica"},
+                    {.name = "max-age",
+                     .value = "TIME",
+                     .help = "Accept results of this age, up to 1min (default: 0)"},
+                    {.name = "search",
+                     .help = "Also search all files, which is otherwise left to the service"},
+                    {.name = "check",
+                     .help = "Exit with 4 if there is a problem, or else with 5 if "
+                             "something could not be checked"}),
                 cli_json_options},
     .run = run_status,
 };

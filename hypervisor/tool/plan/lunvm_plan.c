@@ -12,19 +12,16 @@
 #include "hypervisor/manage/plan/power.h"
 #include "hypervisor/manage/plan/registered.h"
 #include "hypervisor/manage/plan/rehearsal.h"
-#include "hypervisor/manage/plan/relocation.h"
 #include "hypervisor/manage/plan/remote.h"
 #include "hypervisor/tool/plan/plan_command.h"
 #include "hypervisor/tool/plan/plan_status.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/events/command_rows.h"
 
-static const struct cli_program program = {
-    .root = {.name = "lunvm",
-             .summary = "Run recovery plans for lunvm",
-             .subcommands = CLI_COMMANDS(&tool_plan_command)},
-    .usage_exit_code = TOOL_EXIT_USAGE,
-    .usage_suffix = CODE_SUFFIX_USAGE,
+static const struct cli_command root = {
+    .name = "lunvm",
+    .summary = "Run recovery plans for lunvm",
+    .subcommands = CLI_COMMANDS(&tool_plan_command),
 };
 
 static void print_progress(const char *sentence)
@@ -120,9 +117,7 @@ static int change(const struct cli_call *call)
             "--dry-run checks a planned move; rehearse a forced one with `lunvm plan test`");
     bool is_done = id == PLAN_DEFINE   ? define(&site, call, &why)
                    : id == PLAN_DELETE ? definition_delete(&site, cli_has(call, "local"), &why)
-                   : id == PLAN_RELOCATE
-                       ? plan_relocate(&site, call->operands[1], call->operands[2], &why)
-                       : site_take(&site, &why) && work_on_plan(&site, call, &why);
+                                       : site_take(&site, &why) && work_on_plan(&site, call, &why);
     if (is_done && (id == PLAN_FAILOVER || id == PLAN_FAILBACK))
         site_follow(&site); // its transfer may have been the first that gave a replica its ID
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLAN, &why);
@@ -140,6 +135,8 @@ static int run(const struct cli_call *call)
     case PLAN_STATUS:
         return plan_print_status(call);
     case PLAN_SERVE:
+        // This site's history gets the commands that the other site makes it run.
+        unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
         remote_serve();
         return TOOL_EXIT_OK;
     default:
@@ -149,18 +146,5 @@ static int run(const struct cli_call *call)
 
 int main(int argc, char **argv)
 {
-    struct cli_call call;
-    int status = cli_parse(&program, argc, argv, &call);
-    if (status == CLI_CONTINUE) {
-        // lunvm has set the variable, but records no event.
-        unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
-        command_event_begin(lunvm_command_rows, &call);
-        // This site's history gets the commands that the other site makes it run.
-        if (call.command->id == PLAN_SERVE)
-            unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
-        status = run(&call);
-        command_event_end(status == TOOL_EXIT_OK);
-        cli_call_release(&call);
-    }
-    return tool_outcome_end(status);
+    return tool_run_helper(&root, argc, argv, run);
 }

@@ -11,7 +11,7 @@ static int hand_over(const struct cli_call *call)
 // --- command line --------------------------------------------------------------------------------
 
 static const struct cli_option local_options[] = {
-    {.name = "local", .help = "Do not contact the other site"},
+    {.name = "local", .help = "Do without the other site"},
     {0},
 };
 
@@ -79,9 +79,6 @@ const struct cli_command tool_plan_command = {
                    tool_outcome_options),
         SUBCOMMAND("stop", PLAN_STOP, "PLAN", "Shut this site's VMs down in reverse order",
                    stop_options, tool_outcome_options),
-        CLI_COMMAND(.name = "relocate", .id = PLAN_RELOCATE, .operands = "PLAN MOUNT TARGET",
-                    .summary = "Do a step of 'lunvm volume empty'", .run = hand_over,
-                    .is_hidden = true),
         CLI_COMMAND(.name = "serve", .id = PLAN_SERVE, .summary = "Do a step for the other site",
                     .run = hand_over, .is_hidden = true)),
 };

@@ -19,7 +19,6 @@ enum plan_command_id {
     PLAN_START,
     PLAN_STOP,
     PLAN_SERVE,
-    PLAN_RELOCATE,
 };
 
 extern const struct cli_command tool_plan_command;

@@ -44,7 +44,7 @@ struct place {
 
 static void choose_password(char password[PASSWORD_LENGTH + 1])
 {
-    static const char letters[32] = "abcdefghijkmnpqrstuvwxyz23456789";
+    [[gnu::nonstring]] static const char letters[32] = "abcdefghijkmnpqrstuvwxyz23456789";
     uint8_t numbers[PASSWORD_LENGTH];
     CHECK(getrandom(numbers, sizeof(numbers), 0) == sizeof(numbers));
     for (size_t i = 0; i < PASSWORD_LENGTH; i++)

@@ -11,7 +11,7 @@
 #include "hypervisor/link/members.h"
 #include "hypervisor/link/network.h"
 #include "hypervisor/link/nodes.h"
-#include "hypervisor/manage/cluster/host_steps.h"
+#include "hypervisor/operations/power/host_steps.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/tool/tool.h"
 

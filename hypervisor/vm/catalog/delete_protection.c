@@ -9,9 +9,9 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/record/disk_owner.h"
 #include "hypervisor/vm/vm_labels.h"
 
 #define ADVICE "is protected from deletion; lift that with `lunvm protect %s --off`"

@@ -26,9 +26,9 @@
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
+#include "hypervisor/vm/record/earlier_layout.h"
 #include "hypervisor/vm/vm_access.h"
 
 bool snapshot_is_name(const char *name)
@@ -148,8 +148,6 @@ static bool ask_lunfs(const struct vm *vm, const char *directory, const char *ac
     CLEANUP_PATHS struct paths arguments = {.count = 0};
     begin_command(&arguments, vm, directory, action, name);
     paths_add(&arguments, "--ignore-vms"); // we have asked the VMs of all volumes already
-    if (strcmp(action, "revert") == 0)
-        paths_add(&arguments, "--keep-links");
     return run_command(&arguments, why);
 }
 
@@ -173,7 +171,7 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
                   "with `lunvm disk move`",
                   outside);
     else
-        return vm_access_check_all(vm, why) && disk_serials_record(vm, why) &&
+        return vm_access_check_all(vm, why) &&
                (vm_remove_file(vm, SNAPSHOT_STATE) || fail(vm, why));
     return false;
 }
@@ -197,9 +195,11 @@ static void add_option(struct snapshot_order *order, const char *option, const c
     paths_add(&order->arguments, word);
 }
 
-static bool add_record(struct snapshot_order *order, const char *name, struct json_object *record,
+// Takes the record.
+static bool add_record(struct snapshot_order *order, const char *name, struct json_object *taken,
                        struct text *why)
 {
+    CLEANUP_JSON struct json_object *record = taken;
     const char *text =
         json_record_encode(record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, NULL);
     if (text != NULL)
@@ -210,10 +210,10 @@ static bool add_record(struct snapshot_order *order, const char *name, struct js
 }
 
 // The snapshot is a VM's directory that needs nothing else, so all that reads one needs no more.
-static bool add_members(struct snapshot_order *order, const struct vm *vm,
-                        const struct vm_disks *disks, struct text *why)
+static bool add_members(struct snapshot_order *order, const struct vm *vm, struct vm_disks *disks,
+                        struct text *why)
 {
-    struct vm_gathered gathered;
+    DISK_RECORDS(gathered);
     for (const struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
         if (disk->place == VM_DISK_OUTSIDE)
             add_option(order, "with", disk->member, disk->path);
@@ -221,12 +221,10 @@ static bool add_members(struct snapshot_order *order, const struct vm *vm,
     }
     for (size_t i = 0; i < disks->lent.count; i++)
         add_option(order, "without", disks->lent.each[i], NULL);
-    bool is_done = vm_disks_gather(vm, disks, &gathered, why) &&
-                   add_record(order, VM_DESCRIPTION, gathered.description, why) &&
-                   add_record(order, VM_SERIALS, gathered.serials, why) &&
-                   add_record(order, VM_DISK_LIST, gathered.list, why);
-    vm_gathered_deinit(&gathered);
-    return is_done;
+    return add_record(order, VM_DESCRIPTION, vm_disks_gather(vm, disks, &gathered), why) &&
+           (!gathered.is_earlier ||
+            (add_record(order, EARLIER_SERIALS, earlier_layout_encode_serials(&gathered), why) &&
+             add_record(order, EARLIER_DISK_LIST, earlier_layout_encode_list(&gathered), why)));
 }
 
 bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, const char *name,
@@ -236,7 +234,7 @@ bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, cons
     if (!vm_disks_read(vm, &disks, why))
         return false;
     *order = (struct snapshot_order){
-        .name = name, .is_plain = vm_disks_are_plain(&disks) && !disks.is_list_stale};
+        .name = name, .is_plain = vm_disks_are_plain(&disks) && !disks.records.is_stale};
     begin_command(&order->arguments, vm, vm->directory, "create", name);
     return order->is_plain || add_members(order, vm, &disks, why);
 }
@@ -310,6 +308,10 @@ int snapshot_lock(const struct vm *vm, struct text *why)
                       vm->name);
             return -1;
         }
+        if (errno != ENOENT) {
+            fail(vm, why);
+            return -1;
+        }
         if (status.st_nlink > 0)
             return dup(file);
     }
@@ -358,31 +360,39 @@ static bool has_entry(const struct vm *vm, const char *folder,
     int count = opened >= 0 ? scandirat(opened, ".", &entries, NULL, NULL) : -1;
     bool has = count < 0 && opened != -ENOENT;
     for (int i = 0; i < count; i++) {
-        has = has || (*entries[i]->d_name != '.' && fits(vm, entries[i]->d_name));
+        has = has || fits(vm, entries[i]->d_name);
         free(entries[i]);
     }
     free((void *)entries);
     return has;
 }
 
-static bool is_deleted_disk(const struct vm *vm, const char *name)
+static bool is_partial(const struct vm *vm, const char *name)
 {
-    if (fnmatch("disk[0-9]*.raw", name, 0) != 0)
-        return false;
-    CLEANUP_CLOSE int file = vm_open(vm, name, O_PATH, 0);
-    return file < 0;
+    (void)vm;
+    return fnmatch(".*.partial", name, 0) == 0;
 }
 
-static bool has_deleted_disk(const struct vm *vm, const char *name)
+static bool is_tidy(const struct vm *vm, const char *name)
 {
-    TEXT(folder, VM_PATH_BYTES);
-    text_add(&folder, MACHINE_SNAPSHOTS "/%s", name);
-    return has_entry(vm, folder.bytes, is_deleted_disk);
+    return !snapshot_has(vm, name, "") && !has_entry(vm, MACHINE_SNAPSHOTS, is_partial);
 }
 
-bool snapshot_may_have_deleted_disk(const struct vm *vm)
+// lunfs removes partial snapshots as soon as it has their lock, even if it then lacks the one to
+// delete. It would also remove the mark of an interrupted revert, which keeps the VM from starting.
+bool snapshot_tidy(const struct vm *vm, const char *name, struct text *why)
 {
-    return has_entry(vm, MACHINE_SNAPSHOTS, has_deleted_disk);
+    TEXT(problem, 2 * PATH_MAX);
+    if (is_tidy(vm, name))
+        return true;
+    int lock = snapshot_lock(vm, &problem); // waits for a revert that is under way
+    cleanup_close_descriptor(&lock);
+    if (problem.code == CODE_VM_INCOMPLETE ||
+        (problem.length == 0 &&
+         (ask_lunfs(vm, vm->directory, "delete", name, &problem) || is_tidy(vm, name))))
+        return true;
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
@@ -440,24 +450,19 @@ static bool remove_leftovers(const struct vm *vm, const char *name)
 
 // lunfs leaves the file that we have locked, and the labels. A state that a crash leaves is
 // refused: the disks are other files now.
-static bool revert_files(struct vm *vm, const char *name, struct text *why)
+bool snapshot_revert(struct vm *vm, const char *name, struct json_object *record, struct text *why)
 {
-    return ask_lunfs(vm, vm->directory, "revert", name, why) &&
+    CLEANUP_PATHS struct paths arguments = {.count = 0};
+    begin_command(&arguments, vm, vm->directory, "revert", name);
+    add_words(&arguments, CHILD_ARGUMENTS("--ignore-vms", "--keep-links"));
+    if (record != NULL)
+        add_words(&arguments, CHILD_ARGUMENTS("--vm-record", json_object_to_json_string(record)));
+    return disk_exports_prove_idle(vm, why) && run_command(&arguments, why) &&
            (remove_leftovers(vm, name) || fail(vm, why)) && vm_reload(vm, why);
 }
 
-// The snapshot may be older than the VM's record of serial numbers.
-bool snapshot_revert(struct vm *vm, const char *name, struct text *why)
+bool snapshot_has_annex_on(const struct vm *vm, const char *mount)
 {
-    struct vm described;
-    if (!snapshot_load(&described, vm, name, why))
-        return false;
-    vm_unload(&described);
-    if (!disk_exports_prove_idle(vm, why))
-        return false;
-    struct json_object *serials = disk_serials_collect(vm, why);
-    bool is_done =
-        serials != NULL && revert_files(vm, name, why) && disk_serials_merge(vm, serials, why);
-    json_object_put(serials);
-    return is_done;
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    return folder < 0 || annex_is_on(folder, mount);
 }

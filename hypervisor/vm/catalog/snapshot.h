@@ -19,8 +19,6 @@ void snapshot_path(const struct vm *vm, const char *name, const char *file,
 // As vm_open, of that file.
 int snapshot_open(const struct vm *vm, const char *name, const char *file, int flags);
 bool snapshot_has(const struct vm *vm, const char *name, const char *file);
-// False only if no snapshot has a file with a name that a new disk of the VM could get.
-bool snapshot_may_have_deleted_disk(const struct vm *vm);
 bool snapshot_find(const struct vm *vm, const char *name, struct text *why);
 // Loads the snapshot's description with the paths that it would have after a revert. Fails unless
 // the snapshot contains every disk that it names.
@@ -49,6 +47,8 @@ void snapshot_order_deinit(struct snapshot_order *order);
 bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
 // Deletes one that this command has made, and that nothing uses. The VM may have been renamed.
 void snapshot_discard(const struct vm *vm, const char *name);
+// Removes what killed commands have left of snapshots, and the snapshot `name` if there is one.
+bool snapshot_tidy(const struct vm *vm, const char *name, struct text *why);
 // Keeps all hosts from taking, deleting and reverting to snapshots: a descriptor to close, or -1.
 int snapshot_lock(const struct vm *vm, struct text *why);
 // Before a guest is held: waits until that lock is free for a moment, if it can be opened. Fails
@@ -59,7 +59,10 @@ bool snapshot_wait_for_lock(const struct vm *vm, struct text *why);
 // negative if the VM has no snapshot to revert to, or the caller cannot open the lock.
 int snapshot_lock_state(const struct vm *vm, bool is_exclusive);
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why);
-// The machine has been taken. It is loaded anew, and is saved no more.
-bool snapshot_revert(struct vm *vm, const char *name, struct text *why);
+// The machine has been taken. It is loaded anew, and is saved no more. `record` becomes its
+// vm.json, in the same step as the files; NULL: the snapshot's does.
+bool snapshot_revert(struct vm *vm, const char *name, struct json_object *record, struct text *why);
 // The snapshot exists, and no other VM uses a file that a revert to it would replace.
 bool snapshot_check_revert(const struct vm *vm, const char *name, struct text *why);
+// Whether a snapshot of the VM has a disk on that other volume, or may have.
+bool snapshot_has_annex_on(const struct vm *vm, const char *mount);

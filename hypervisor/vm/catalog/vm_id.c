@@ -21,6 +21,8 @@
 // A link for each VM that this host has found, which spares the next command the search.
 #define HINTS "/run/lunvm-ids"
 
+enum { IDS_PER_PEEK = 32 }; // whose answers fit into one
+
 static bool check(int result, const char *directory, struct text *why)
 {
     if (result == -EOPNOTSUPP)
@@ -68,7 +70,8 @@ static bool take_hint(const char *id, const char *hint, char directory[PATH_MAX]
     CLEANUP_CLOSE int folder = hint != NULL ? open(hint, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
     return folder >= 0 && persistent_id_read(folder, &found) == 0 && strcmp(found.text, id) == 0 &&
            faccessat(folder, VM_DESCRIPTION, F_OK, 0) == 0 &&
-           path_of_found(folder, directory) == 0 && strstr(directory, "/.") == NULL;
+           path_of_found(folder, directory) == 0 &&
+           (strstr(directory, "/.") == NULL || strstr(directory, VM_ID_STAND_INS) != NULL);
 }
 
 void vm_id_remember(const char *id, const char *directory)
@@ -83,17 +86,42 @@ void vm_id_remember(const char *id, const char *directory)
     (void)!symlink(directory, link.bytes);
 }
 
+// Asks for the IDs of the directories from `first` on that share its folder, which `glance` keeps
+// open. Returns where they end.
+static size_t peek_at_ids(struct vm_glance *glance, const struct paths *all, size_t first)
+{
+    const char *path = all->each[first];
+    size_t length = (size_t)(basename(path) - path), end = first;
+    vm_glance_enter(glance, path, length - 1);
+    glance->files = (struct peek){.count = 0};
+    while (
+        end < all->count && end < first + IDS_PER_PEEK &&
+        basename(all->each[end]) == all->each[end] + length &&
+        strncmp(all->each[end], path, length) == 0 &&
+        peek_add(&glance->files, PEEK_ATTRIBUTE, all->each[end] + length, "", PERSISTENT_ID_NAME))
+        end++;
+    peek_ask(&glance->files, glance->descriptor);
+    return end;
+}
+
 bool vm_id_search(const struct paths *volumes, const char *id, struct paths *found,
                   struct text *why)
 {
     CLEANUP_PATHS struct paths all = {.count = 0};
+    VM_GLANCE(glance);
     for (size_t i = 0; i < volumes->count; i++) {
         if (!vm_search(volumes->each[i], &all, why))
             return false;
     }
-    for (size_t i = 0; i < all.count; i++) {
+    for (size_t i = 0, asked_end = 0; i < all.count; i++) {
         struct persistent_id each;
-        int result = persistent_id_read_path(all.each[i], &each);
+        if (i >= asked_end)
+            asked_end = peek_at_ids(&glance, &all, i);
+        const struct peek_answer *seen =
+            peek_find(&glance.files, PEEK_ATTRIBUTE, basename(all.each[i]), "", PERSISTENT_ID_NAME);
+        int result = seen != NULL && persistent_id_decode(seen->bytes, seen->length, &each)
+                         ? 0
+                         : persistent_id_read_path(all.each[i], &each);
         if (result == 0 && strcmp(each.text, id) == 0)
             paths_add(found, all.each[i]);
         if (result != -ENOENT && result != -ESTALE && !check(result, all.each[i], why))

@@ -9,6 +9,10 @@
 
 #include "fs/protocol/persistent_id.h"
 
+// Part of the path of what a backup job takes for a VM (hypervisor/manage/backup/library.h). No
+// search finds one, but a hint does.
+#define VM_ID_STAND_INS "/.lunvm/libraries/"
+
 struct paths;
 struct text;
 struct vm;

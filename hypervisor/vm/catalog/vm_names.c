@@ -12,10 +12,10 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/catalog/vm_remains.h"
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_remains.h"
 
 #define MACHINES "/" VM_FOLDER
 

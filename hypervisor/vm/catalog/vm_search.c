@@ -16,6 +16,7 @@
 #include "fs/protocol/peek.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_transfer.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 
 enum { PEEK_FROM_ENTRIES = 4 }; // fewer do not pay for opening the folder again
@@ -81,16 +82,18 @@ static unsigned depth_of(const struct search *search, const char *path)
     return depth;
 }
 
-// What the daemon has said of an entry. False if the ordinary way must tell.
+// What the daemon has said of an entry; the count of links leaves out the folder of snapshots.
+// False if the ordinary way must tell.
 static bool find_seen(const struct peek *peek, const char *name, struct stat *status, int *error)
 {
     const struct peek_answer *directory = peek_find(peek, PEEK_STATUS, name, "", "");
     const struct peek_answer *description = peek_find(peek, PEEK_TYPE, name, VM_DESCRIPTION, "");
+    const struct peek_answer *snapshots = peek_find(peek, PEEK_TYPE, name, MACHINE_SNAPSHOTS, "");
     if (directory == NULL || !S_ISDIR(directory->mode) || description == NULL ||
         S_ISLNK(description->mode))
         return false;
     status->st_ino = directory->inode;
-    status->st_nlink = directory->link_count;
+    status->st_nlink = directory->link_count - (snapshots != NULL && S_ISDIR(snapshots->mode));
     *error = description->error;
     return true;
 }
@@ -158,7 +161,8 @@ static int peek_at(struct reading *reading, struct dirent *const *entries, int c
     int asked = 0;
     reading->peek = (struct peek){.count = 0};
     while (asked < count && peek_add(&reading->peek, PEEK_STATUS, entries[asked]->d_name, "", "") &&
-           peek_add(&reading->peek, PEEK_TYPE, entries[asked]->d_name, VM_DESCRIPTION, ""))
+           peek_add(&reading->peek, PEEK_TYPE, entries[asked]->d_name, VM_DESCRIPTION, "") &&
+           peek_add(&reading->peek, PEEK_TYPE, entries[asked]->d_name, MACHINE_SNAPSHOTS, ""))
         asked++;
     return peek_ask(&reading->peek, reading->descriptor) ? asked : count;
 }

@@ -16,10 +16,12 @@
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/catalog/use_index.h"
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/record/disk_owner.h"
+#include "hypervisor/vm/record/earlier_layout.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_original.h"
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
@@ -65,8 +67,6 @@ static bool is_image(const char *name)
     return format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX;
 }
 
-// 0, or the -errno of a read that has failed. An image that is missing, damaged or not the caller's
-// to read is no such failure: it would be one for ever.
 static int find_parents(const char *disk, struct paths *parents)
 {
     struct noting_opener opener = {.opener = {open_and_note}, .parents = parents};
@@ -78,10 +78,15 @@ static int find_parents(const char *disk, struct paths *parents)
                                 &image, NULL);
     if (result == 0)
         vhd_image_close(image);
+    return result;
+}
+
+// An image that is missing, damaged or not the caller's to read is no such failure: it would be one
+// for ever.
+static bool is_failed_read(int result)
+{
     return result == -EIO || result == -ENOTCONN || result == -ENOMEM || result == -EMFILE ||
-                   result == -ENFILE
-               ? result
-               : 0;
+           result == -ENFILE;
 }
 
 struct listing {
@@ -107,10 +112,12 @@ static bool list_description(const struct listing *listing)
 static bool list_disk(const struct listing *listing, const char *disk)
 {
     CLEANUP_PATHS struct paths parents = {.count = 0};
+    int result = find_parents(disk, &parents);
     const struct vm_use use = {.vm = listing->vm,
                                .file = disk,
                                .kind = VM_USE_DISK,
-                               .parents_error = find_parents(disk, &parents)};
+                               .parents_error = is_failed_read(result) ? result : 0,
+                               .may_have_parents = result != 0 || parents.count > 0};
     bool continues = listing->visit(listing->context, &use);
     for (size_t i = 0; i < parents.count && continues; i++)
         continues = list_file(listing, parents.each[i], VM_USE_PARENT);
@@ -151,12 +158,8 @@ struct finding {
     struct stat wanted, except;
     vm_use_visitor *visit;
     void *context;
-    struct vm_glance glance;
-    const struct vm *vm;   // the one that is being asked, or NULL
-    char folder[PATH_MAX]; // the last folder of VMs that was found not to be in what is wanted
 };
 
-// By inode, because a volume may be mounted in several places. What follows it in `path`, or NULL.
 static const char *find_on_way(const struct stat *wanted, const char *path)
 {
     char way[PATH_MAX];
@@ -173,25 +176,18 @@ static const char *find_on_way(const struct stat *wanted, const char *path)
     return NULL;
 }
 
-// Whether the glance has shown a plain file in the VM's own directory, with nothing on the way that
-// is wanted. Most files are such, and following their paths would cost a request for each part.
-static bool is_seen_apart(struct finding *finding, const char *path)
+// The path as a VM names it may lead through links, which it needs as much as the file.
+static const char *find_on_ways(const struct stat *wanted, const char *path, const char *real)
 {
-    const struct vm *vm = finding->vm;
-    const char *name = vm != NULL ? vm_inside(vm, path) : NULL;
-    const struct peek_answer *seen =
-        name == NULL
-            ? NULL
-            : vm_glance_find(vm, strcmp(name, VM_DESCRIPTION) == 0 ? PEEK_CONTENT : PEEK_STATUS,
-                             name, "");
-    if (seen == NULL || seen->error != 0 || seen->inode == finding->wanted.st_ino ||
-        vm->inode == finding->wanted.st_ino)
-        return false;
-    const char *folder = finding->glance.real_folder;
-    if (strcmp(finding->folder, folder) != 0 && find_on_way(&finding->wanted, folder) != NULL)
-        return false;
-    text_copy(finding->folder, sizeof(finding->folder), folder);
-    return true;
+    const char *below = real != NULL ? find_on_way(wanted, real) : NULL;
+    return below == NULL && (real == NULL || strcmp(real, path) != 0) ? find_on_way(wanted, path)
+                                                                      : below;
+}
+
+bool vm_uses_is_on_way(const struct stat *wanted, const char *path)
+{
+    CLEANUP_FREE char *real = realpath(path, NULL);
+    return find_on_ways(wanted, path, real) != NULL;
 }
 
 static int is_image_entry(const struct dirent *entry)
@@ -209,8 +205,7 @@ static bool is_or_has_image(const char *path)
     return count > 0 || is_image(path);
 }
 
-// The path as the VM names it may lead through links, which it needs as much as the file. A VM on
-// a copy of the volume is refused the original's files, so it does not use them.
+// A VM on a copy of the volume is refused the original's files, so it does not use them.
 static bool visit_if_reached(void *context, const struct vm_use *use)
 {
     struct finding *finding = context;
@@ -220,12 +215,8 @@ static bool visit_if_reached(void *context, const struct vm_use *use)
                   strerror(-use->parents_error));
         return false;
     }
-    if (is_seen_apart(finding, use->file))
-        return true;
     CLEANUP_FREE char *real = realpath(use->file, NULL);
-    found.below = real != NULL ? find_on_way(&finding->wanted, real) : NULL;
-    if (found.below == NULL && (real == NULL || strcmp(real, use->file) != 0))
-        found.below = find_on_way(&finding->wanted, use->file);
+    found.below = find_on_ways(&finding->wanted, use->file, real);
     return found.below == NULL || vm_original_find(use->vm, use->file) == VM_ORIGINAL_YES ||
            finding->visit(finding->context, &found);
 }
@@ -255,9 +246,28 @@ static bool text_may_mean(const char *directory, const char *name, const char *r
            (strcasestr(text, ".vhd") != NULL && is_or_has_image(real));
 }
 
+// Whether `real`, or a file in that folder, has the VM's mark.
+static bool has_disk_of(const char *directory, const char *real)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    struct persistent_id id;
+    if (persistent_id_read_path(directory, &id) != 0)
+        return false;
+    (void)paths_add_entries(&names, AT_FDCWD, real); // a file has none
+    paths_add(&names, "");
+    for (size_t i = 0; i < names.count; i++) {
+        struct disk_owner mark;
+        TEXT(path, 2 * PATH_MAX);
+        text_add(&path, "%s%s%s", real, *names.each[i] != '\0' ? "/" : "", names.each[i]);
+        if (disk_owner_read(path.bytes, &mark) && strcmp(mark.vm, id.text) == 0)
+            return true;
+    }
+    return false;
+}
+
 // A description that cannot be loaded still shows which names it has, and so which files it may
-// mean. If it was cut off, the list of disks and the directory show the rest. The parents of its
-// images are unknown.
+// mean. If it was cut off, the marks on its disks and the directory show the rest. The parents of
+// its images are unknown.
 static bool may_mean(const char *directory, const char *path)
 {
     struct stat status;
@@ -265,8 +275,8 @@ static bool may_mean(const char *directory, const char *path)
     if (real == NULL || stat(directory, &status) != 0)
         return false;
     return text_may_mean(directory, VM_DESCRIPTION, real, find_on_way(&status, real) != NULL) ||
-           text_may_mean(directory, VM_DISK_LIST, real, false) ||
-           (is_or_has_image(directory) && is_or_has_image(real));
+           text_may_mean(directory, EARLIER_DISK_LIST, real, false) ||
+           has_disk_of(directory, real) || (is_or_has_image(directory) && is_or_has_image(real));
 }
 
 // False ends the search; with a sentence in `cause` if this VM may use the path.
@@ -275,14 +285,12 @@ static bool ask_vm(const char *directory, const struct vm_uses_query *query,
 {
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     TEXT(why, 512);
-    bool is_loaded = vm_glance_load(&finding->glance, vm, directory, &why);
+    bool is_loaded = vm_load_briefly(vm, directory, &why);
     bool is_excepted = query->except != NULL &&
                        (!is_loaded || vm->inode == finding->except.st_ino) &&
                        path_is_same_file(directory, query->except->directory);
     if (is_loaded) {
-        finding->vm = vm;
         bool continues = is_excepted || vm_uses_list(vm, visit_if_reached, finding);
-        finding->vm = NULL;
         vm_unload(vm);
         return continues;
     }
@@ -317,11 +325,8 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
     CLEANUP_PATHS struct paths mounted = {.count = 0};
     CLEANUP_PATHS struct paths vms = {.count = 0};
     TEXT(cause, PATH_MAX + 100);
-    struct finding finding = {.path = query->path,
-                              .cause = &cause,
-                              .visit = visit,
-                              .context = context,
-                              .glance.reach = VM_GLANCE_DISKS_AND_BOOT_FILES};
+    struct finding finding = {
+        .path = query->path, .cause = &cause, .visit = visit, .context = context};
     const struct paths *volumes = query->volumes != NULL ? query->volumes : &mounted;
     if (lstat(query->path, &finding.wanted) != 0) {
         if (errno == ENOENT)
@@ -334,13 +339,14 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
         mount_type_list_volumes(&mounted);
     for (size_t i = 0; i < volumes->count && cause.length == 0; i++)
         vm_search(volumes->each[i], &vms, &cause);
+    if (cause.length == 0)
+        use_index_narrow(&vms, query->path, &finding.wanted);
     if (query->except != NULL)
         stat(query->except->directory, &finding.except); // in doubt its own uses count too
     for (size_t i = 0; i < vms.count && cause.length == 0; i++) {
         if (!ask_vm(vms.each[i], query, &finding, &cause))
             break;
     }
-    vm_glance_end(&finding.glance);
     if (cause.length > 0)
         text_fail(why, cause.code, "cannot tell whether a VM uses %s: %s", query->path,
                   cause.bytes);

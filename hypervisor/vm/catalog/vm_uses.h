@@ -11,6 +11,7 @@
 
 #include "base/host/paths.h"
 
+struct stat;
 struct text;
 struct vm;
 
@@ -28,10 +29,11 @@ struct vm_use {
     const char *vm; // its directory
     const char *file;
     enum vm_use_kind kind;
-    bool is_pending;   // from the next boot on
-    int parents_error; // -errno: this disk could not be read, and may have parents that are not
-                       // listed
-    const char *below; // what follows the query's path in the file's; "": it is that file
+    bool is_pending;       // from the next boot on
+    int parents_error;     // -errno: this disk could not be read, and may have parents that are not
+                           // listed
+    bool may_have_parents; // this disk is an image that has some, or could not be opened
+    const char *below;     // what follows the query's path in the file's; "": it is that file
 };
 
 // False ends the search.
@@ -39,6 +41,10 @@ typedef bool vm_use_visitor(void *context, const struct vm_use *use);
 
 // The files of one VM; `below` is NULL. False if the visitor has ended it.
 bool vm_uses_list(const struct vm *vm, vm_use_visitor *visit, void *context);
+
+// Whether `path` leads to or through the file `wanted`, with or without the links on its way.
+// Inodes are compared, because a volume may be mounted in several places.
+bool vm_uses_is_on_way(const struct stat *wanted, const char *path);
 
 struct vm_uses_query {
     // A file, or a directory with everything in it. A symbolic link stands for itself. A use counts

@@ -20,16 +20,28 @@
 #include "hypervisor/store/record_file.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 
-#define FOLDER "jobs"
+#define FOLDER JOB_FOLDER
 #define LOCK   "lock"
 #define ENDING ".json"
 
 enum { WHY_BYTES = 2 * PATH_MAX, FILE_NAME_BYTES = PERSISTENT_ID_BYTES + 8 };
 
-static const char *const kind_names[VM_JOB_KINDS] = {
-    [VM_JOB_DELETE] = "delete",     [VM_JOB_UNDELETE] = "trash restore",
-    [VM_JOB_RENAME] = "rename",     [VM_JOB_RELOCATE] = "relocate",
-    [VM_JOB_DISK_ADD] = "disk add", [VM_JOB_DISK_MOVE] = "disk move",
+static const struct {
+    const char *name;
+    enum job_class class;
+} kinds[VM_JOB_KINDS] = {
+    [VM_JOB_DELETE] = {"delete", JOB_EXCLUSIVE},
+    [VM_JOB_UNDELETE] = {"trash restore", JOB_EXCLUSIVE},
+    [VM_JOB_RENAME] = {"rename", JOB_EXCLUSIVE},
+    [VM_JOB_RELOCATE] = {"relocate", JOB_MOVE},
+    [VM_JOB_DISK_ADD] = {"disk add", JOB_EXCLUSIVE},
+    [VM_JOB_DISK_MOVE] = {"disk move", JOB_MOVE},
+    [VM_JOB_CREATE] = {"create", JOB_EXCLUSIVE},
+    [VM_JOB_SNAPSHOT] = {"snapshot", JOB_COPY},
+    [VM_JOB_REVERT] = {"snapshot revert", JOB_EXCLUSIVE},
+    [VM_JOB_DECLARE] = {"declare", JOB_EXCLUSIVE},
+    [VM_JOB_MIGRATE] = {"migrate", JOB_MIGRATION},
+    [VM_JOB_SAVE] = {"save", JOB_MIGRATION},
 };
 
 #define MEMBER(...) LAYOUT_MEMBER(struct vm_job_record, __VA_ARGS__)
@@ -42,8 +54,9 @@ static const struct layout record_layout = LAYOUT(
     MEMBER(was_adopted, LAYOUT_FLAG), MEMBER(is_committed, LAYOUT_FLAG),
     MEMBER(skips_ha, LAYOUT_FLAG), MEMBER(destination, LAYOUT_TEXT),
     MEMBER(new_disks, LAYOUT_TEXTS), MEMBER(source, LAYOUT_TEXT), MEMBER(target, LAYOUT_TEXT),
-    MEMBER(source_id, LAYOUT_TEXT), MEMBER(target_id, LAYOUT_TEXT), MEMBER(disk_id, LAYOUT_TEXT),
-    MEMBER(settings, LAYOUT_JSON));
+    MEMBER(source_id, LAYOUT_TEXT), MEMBER(target_id, LAYOUT_TEXT), MEMBER(snapshot, LAYOUT_TEXT),
+    MEMBER(disks_stamp, LAYOUT_NUMBER), MEMBER(lock_group, LAYOUT_TEXT),
+    MEMBER(run_group, LAYOUT_TEXT), MEMBER(settings, LAYOUT_JSON));
 
 static void drop_folder(struct vm_job *job)
 {
@@ -55,6 +68,7 @@ static void drop_folder(struct vm_job *job)
 void vm_job_close(struct vm_job *job)
 {
     drop_folder(job);
+    job_lock_release(&job->vm_lock);
     layout_release(&record_layout, &job->record);
 }
 
@@ -78,14 +92,6 @@ static bool lock_byte(const struct vm_job *job, const char *id, int command)
     return TEMP_FAILURE_RETRY(fcntl(job->lock, command, &byte)) == 0;
 }
 
-// The end of a deletion removes the settings that its reversal brings back, and neither has the
-// VM's own lock then.
-static bool lock_vm(const struct vm_job *job, int command)
-{
-    return (job->kind != VM_JOB_DELETE && job->kind != VM_JOB_UNDELETE) ||
-           lock_byte(job, job->record.vm_id, command);
-}
-
 // --- the job's own command -----------------------------------------------------------------------
 
 static bool write_record(const struct vm_job *job, struct text *why)
@@ -104,7 +110,7 @@ static bool create_record(struct vm_job *job, struct text *why)
         !vm_id_read_directory(job->folder.path, &folder, why) || !open_lock(job, why))
         return false;
     text_copy(job->record.folder_id, sizeof(job->record.folder_id), folder.text);
-    if (!lock_byte(job, job->id, F_OFD_SETLKW) || !lock_vm(job, F_OFD_SETLKW))
+    if (!lock_byte(job, job->id, F_OFD_SETLKW))
         return json_folder_fail(&job->folder, LOCK, why);
     return write_record(job, why);
 }
@@ -118,32 +124,57 @@ static bool pass_on(const struct text *problem, struct text *why)
     return false;
 }
 
-bool vm_job_begin(struct vm_job *job, enum vm_job_kind kind, const struct vm *vm, struct text *why)
+// The job has its ID and its directory, and the record those of the VM.
+static bool begin(struct vm_job *job, enum vm_job_kind kind, const char *on_volume,
+                  struct text *why)
 {
     CLEANUP_PATHS struct paths volume = {.count = 0};
     struct vm_job_record *record = &job->record;
-    struct persistent_id id;
     TEXT(problem, WHY_BYTES);
-    if (!vm_id_read(vm, &id, why) || !vm_id_check_not_replaced(vm, vm->directory, why))
-        return false;
     job->kind = kind;
-    job->vm = vm;
-    persistent_id_make(job->id);
-    text_copy(job->directory, sizeof(job->directory), vm->directory);
-    text_copy(record->kind, sizeof(record->kind), kind_names[kind]);
-    text_copy(record->vm_id, sizeof(record->vm_id), *vm->id != '\0' ? vm->id : id.text);
-    text_copy(record->vm_first, sizeof(record->vm_first), id.first);
+    text_copy(record->kind, sizeof(record->kind), kinds[kind].name);
     node_name_own(record->host);
     record->started_ms = clock_now_ms(CLOCK_REALTIME);
-    mount_type_find_volume(vm->directory, &volume);
-    if (geteuid() != 0 || volume.count == 0 || !path_is_below(vm->directory, volume.each[0]))
+    mount_type_find_volume(on_volume, &volume);
+    if (geteuid() != 0 || volume.count == 0 || !path_is_below(job->directory, volume.each[0]))
         return true;
     text_copy(job->volume, sizeof(job->volume), volume.each[0]);
-    text_copy(record->place, sizeof(record->place), vm->directory + strlen(job->volume));
+    text_copy(record->place, sizeof(record->place), job->directory + strlen(job->volume));
     if (create_record(job, &problem))
         return true;
     drop_folder(job);
     return pass_on(&problem, why);
+}
+
+bool vm_job_begin(struct vm_job *job, enum vm_job_kind kind, const struct vm *vm, struct text *why)
+{
+    struct vm_job_record *record = &job->record;
+    struct persistent_id id;
+    if (!vm_id_read(vm, &id, why) ||
+        !job_lock_take(&job->vm_lock, vm->directory, id.text, kinds[kind].class, true, why) ||
+        !vm_id_check_not_replaced(vm, vm->directory, why))
+        return false;
+    job->vm = vm;
+    persistent_id_make(job->id);
+    text_copy(job->directory, sizeof(job->directory), vm->directory);
+    text_copy(record->vm_id, sizeof(record->vm_id), *vm->id != '\0' ? vm->id : id.text);
+    text_copy(record->vm_first, sizeof(record->vm_first), id.first);
+    return begin(job, kind, vm->directory, why);
+}
+
+// A folder that cannot be opened is the creation's own first error.
+bool vm_job_begin_creation(struct vm_job *job, const char *target, struct text *why)
+{
+    char name[NAME_MAX + 1], folder[PATH_MAX];
+    struct text directory;
+    CLEANUP_CLOSE int parent = path_named_parent(target, name);
+    if (parent < 0 || path_of_found(parent, folder) != 0)
+        return true;
+    persistent_id_make(job->id);
+    text_copy(job->record.vm_id, sizeof(job->record.vm_id), job->id);
+    text_init(&directory, job->directory, sizeof(job->directory));
+    text_add(&directory, "%s/%s", folder, name);
+    return begin(job, VM_JOB_CREATE, folder, why);
 }
 
 bool vm_job_save(struct vm_job *job, struct text *why)
@@ -175,6 +206,13 @@ bool vm_job_end(struct vm_job *job, vm_job_settler *settle, struct text *why)
     }
     vm_job_close(job);
     return is_settled;
+}
+
+bool vm_job_settle_nothing(struct vm_job *job, struct text *why)
+{
+    (void)job;
+    (void)why;
+    return true;
 }
 
 // --- for a settler -------------------------------------------------------------------------------
@@ -255,7 +293,7 @@ static enum vm_job_state load(struct vm_job *job, struct text *why)
         return VM_JOB_UNREADABLE;
     }
     for (job->kind = 0; job->kind < VM_JOB_KINDS; job->kind++) {
-        if (strcmp(kind_names[job->kind], job->record.kind) == 0)
+        if (strcmp(kinds[job->kind].name, job->record.kind) == 0)
             break;
     }
     text_init(&directory, job->directory, sizeof(job->directory));
@@ -279,24 +317,27 @@ enum vm_job_state vm_job_read(struct vm_job *job, const char *volume, const char
     return state == VM_JOB_ABANDONED && byte.l_type != F_UNLCK ? VM_JOB_RUNNING : state;
 }
 
-static enum vm_job_state explain_refused_lock(const struct vm_job *job, struct text *why)
-{
-    if (errno == EAGAIN)
-        return VM_JOB_RUNNING;
-    json_folder_fail(&job->folder, LOCK, why);
-    return VM_JOB_UNREADABLE;
-}
-
 enum vm_job_state vm_job_adopt(struct vm_job *job, const char *volume, const char *id,
                                struct text *why)
 {
     if (!open_job(job, volume, id, why) || !open_lock(job, why))
         return VM_JOB_UNREADABLE;
-    if (!lock_byte(job, id, F_OFD_SETLK))
-        return explain_refused_lock(job, why);
+    if (!lock_byte(job, id, F_OFD_SETLK)) {
+        if (errno == EAGAIN)
+            return VM_JOB_RUNNING;
+        json_folder_fail(&job->folder, LOCK, why);
+        return VM_JOB_UNREADABLE;
+    }
     enum vm_job_state state = load(job, why);
     if (state == VM_JOB_ENDED)
         remove_record(job);
-    return state != VM_JOB_ABANDONED || lock_vm(job, F_OFD_SETLK) ? state
-                                                                  : explain_refused_lock(job, why);
+    TEXT(obstacle, WHY_BYTES);
+    if (state != VM_JOB_ABANDONED || job->kind == VM_JOB_KINDS ||
+        job_lock_take(&job->vm_lock, volume, job->record.vm_id, kinds[job->kind].class, false,
+                      &obstacle))
+        return state;
+    if (obstacle.code == CODE_BUSY || obstacle.code == CODE_MOVE_IN_PROGRESS)
+        return VM_JOB_RUNNING;
+    text_fail(why, obstacle.code, "%s", obstacle.bytes);
+    return VM_JOB_UNREADABLE;
 }

@@ -13,6 +13,7 @@
 
 #include "base/host/paths.h"
 #include "hypervisor/store/json_folder.h"
+#include "hypervisor/vm/job/job_lock.h"
 #include "hypervisor/vm/vm.h"
 
 struct remarks;
@@ -24,6 +25,12 @@ enum vm_job_kind {
     VM_JOB_RELOCATE,
     VM_JOB_DISK_ADD,
     VM_JOB_DISK_MOVE,
+    VM_JOB_CREATE,   // also by a clone, an import or a restore
+    VM_JOB_SNAPSHOT, // one is taken or deleted
+    VM_JOB_REVERT,
+    VM_JOB_DECLARE,
+    VM_JOB_MIGRATE, // this and the next are recorded only to be listed: the supervisor ends them
+    VM_JOB_SAVE,
     VM_JOB_KINDS, // also that of a later release
 };
 
@@ -48,9 +55,12 @@ struct vm_job_record {
     // A disk that moves. Both files are named as in vm.json. The source has its ID here only if it
     // is to be removed; the target has its ID from just before the switch.
     char source[PATH_MAX], target[PATH_MAX];
-    char source_id[PERSISTENT_ID_BYTES], target_id[PERSISTENT_ID_BYTES],
-        disk_id[PERSISTENT_ID_BYTES];
-    struct json_object *settings; // that a VM gets back with its directory
+    char source_id[PERSISTENT_ID_BYTES], target_id[PERSISTENT_ID_BYTES];
+    char snapshot[VM_JOB_WORD_BYTES]; // that is needed only until the job ends
+    // A revert, whose `source` is the snapshot: the VM's disks, lock and last run when it began.
+    uint64_t disks_stamp;
+    char lock_group[VM_GROUP_BYTES], run_group[VM_GROUP_BYTES];
+    struct json_object *settings; // that a VM gets back with its directory, or is declared to have
 };
 
 struct vm_job {
@@ -62,7 +72,8 @@ struct vm_job {
     const struct vm *vm;           // of the job's own command; NULL in any other process
     const struct remarks *remarks; // may be NULL
     struct json_folder folder;     // closed if there is no record
-    int lock;
+    int lock;                      // of the record
+    struct job_lock vm_lock;
 };
 
 // Leaves the record, as a kill does.
@@ -71,8 +82,10 @@ void vm_job_close(struct vm_job *job);
     __attribute__((cleanup(vm_job_close))) struct vm_job name = {.folder.descriptor = -1,          \
                                                                  .lock = -1}
 
-// The caller has filled in what the kind needs. A deletion and its reversal wait for each other.
+// The caller has filled in what the kind needs. Takes the VM's job lock, unless the command has it.
 bool vm_job_begin(struct vm_job *job, enum vm_job_kind kind, const struct vm *vm, struct text *why);
+// For a VM that does not exist yet. The job's ID stands in for the VM's.
+bool vm_job_begin_creation(struct vm_job *job, const char *target, struct text *why);
 // After a change of the record.
 bool vm_job_save(struct vm_job *job, struct text *why);
 
@@ -81,6 +94,8 @@ bool vm_job_save(struct vm_job *job, struct text *why);
 typedef bool vm_job_settler(struct vm_job *job, struct text *why);
 // Removes the record if `settle` succeeds. Closes the job in any case.
 bool vm_job_end(struct vm_job *job, vm_job_settler *settle, struct text *why);
+// For a job that has left nothing to complete or undo.
+bool vm_job_settle_nothing(struct vm_job *job, struct text *why);
 
 // --- for a settler -------------------------------------------------------------------------------
 
@@ -105,6 +120,7 @@ enum vm_job_state {
 // Takes no lock, and writes nothing.
 enum vm_job_state vm_job_read(struct vm_job *job, const char *volume, const char *id,
                               struct text *why);
-// An abandoned job is the caller's from now on, until vm_job_end or vm_job_close.
+// An abandoned job is the caller's from now on, with its VM's job lock, until vm_job_end or
+// vm_job_close. While another job is in the way, it counts as running.
 enum vm_job_state vm_job_adopt(struct vm_job *job, const char *volume, const char *id,
                                struct text *why);

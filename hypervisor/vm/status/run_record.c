@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/status/run_record.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -36,29 +37,33 @@ enum run_actor run_actor_parse(const char *name)
     return RUN_BY_UNKNOWN;
 }
 
-// `value` is zeroed.
+// `value` is zeroed, and stays so if there is none. False if that cannot be told.
 static bool read_value(const struct vm *vm, const char *name, char value[VALUE_BYTES])
 {
     const struct peek_answer *seen = vm_glance_find(vm, PEEK_ATTRIBUTE, VM_LOCK, name);
     if (seen != NULL) {
         vm_glance_copy(seen, value, VALUE_BYTES);
-        return seen->length > 0;
+        return true;
     }
     CLEANUP_CLOSE int file = vm_open(vm, VM_LOCK, O_RDONLY, 0);
-    return file >= 0 && fgetxattr(file, name, value, VALUE_BYTES - 1) > 0;
+    return (file >= 0 && fgetxattr(file, name, value, VALUE_BYTES - 1) >= 0) || errno == ENOENT ||
+           errno == ENODATA || errno == EOPNOTSUPP;
 }
 
 // Each value names the VM's directory, so a copy made with `cp -a` does not inherit it.
-static struct json_object *load(const struct vm *vm, const char *name)
+static struct json_object *load_if_known(const struct vm *vm, const char *name, bool *is_known)
 {
     char value[VALUE_BYTES] = "";
-    if (!read_value(vm, name, value))
-        return NULL;
-    struct json_object *object = json_tokener_parse(value);
-    if (json_number(object, "inode") == vm->inode)
-        return object;
-    json_object_put(object);
-    return NULL;
+    bool is_read = read_value(vm, name, value);
+    CLEANUP_JSON struct json_object *object = json_tokener_parse(value);
+    *is_known = is_read && (*value == '\0' || object != NULL);
+    return json_number(object, "inode") == vm->inode ? json_object_get(object) : NULL;
+}
+
+static struct json_object *load(const struct vm *vm, const char *name)
+{
+    bool is_known;
+    return load_if_known(vm, name, &is_known);
 }
 
 // Releases `object`. NULL removes the attribute.
@@ -79,9 +84,10 @@ static void store(const struct vm *vm, const char *name, struct json_object *obj
 
 // --- the last run --------------------------------------------------------------------------------
 
-void run_record_read(const struct vm *vm, struct run_record *record)
+bool run_record_read(const struct vm *vm, struct run_record *record)
 {
-    struct json_object *object = load(vm, RUN);
+    bool is_known;
+    struct json_object *object = load_if_known(vm, RUN, &is_known);
     *record = (struct run_record){.end = RUN_STOPPED};
     for (size_t i = 0; i < sizeof(end_names) / sizeof(end_names[0]); i++) {
         if (strcmp(json_text(object, "end"), end_names[i]) == 0)
@@ -93,6 +99,7 @@ void run_record_read(const struct vm *vm, struct run_record *record)
     text_copy(record->group, sizeof(record->group), json_text(object, "group"));
     text_copy(record->reason, sizeof(record->reason), json_text(object, "reason"));
     json_object_put(object);
+    return is_known;
 }
 
 static void write_run(const struct vm *vm, const struct vm_runner *runner, enum run_end end,

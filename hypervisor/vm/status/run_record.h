@@ -44,7 +44,8 @@ struct run_record {
     char reason[RUN_REASON_BYTES]; // of the end, for people
 };
 
-void run_record_read(const struct vm *vm, struct run_record *record);
+// False if it cannot be read or parsed; `record` is then that of a VM that has never run.
+bool run_record_read(const struct vm *vm, struct run_record *record);
 // The supervisor, which holds the lock, runs the guest from now on.
 void run_record_begin(const struct vm *vm, const struct vm_runner *runner);
 // The same after it has lost the lock for a while. A record that is right stays as it is.

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,16 +23,19 @@
 #include "base/space/full_volume.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
+#include "fs/protocol/clone_request.h"
 #include "fs/protocol/event_post.h"
 #include "fs/protocol/mount_health.h"
+#include "fs/protocol/promises/host_clocks.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
 #include "hypervisor/store/json_folder.h"
 #include "hypervisor/store/record_file.h"
+#include "hypervisor/store/vm_schedules.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/trash/under_quota.h"
 
-#define FOLDER "trash"
 #define LOCK   "lock"
 #define ENDING ".json"
 
@@ -67,6 +71,7 @@ struct trash {
     struct json_folder folder; // closed if the volume has none
     struct paths names;
     int lock;
+    uint64_t wanted_bytes; // that a writer is about to take
 };
 
 static void close_trash(struct trash *trash)
@@ -102,14 +107,14 @@ static bool has_name(const struct trash *trash, const char *name)
 
 static bool open_to_read(struct trash *trash, struct text *why)
 {
-    return json_folder_open_private(&trash->folder, trash->volume, FOLDER, false, why) &&
+    return json_folder_open_private(&trash->folder, trash->volume, TRASH_FOLDER, false, why) &&
            (trash->folder.descriptor < 0 || list_names(trash, why));
 }
 
 // Unless it `waits`, false without a sentence if the lock is held.
 static bool open_to_change(struct trash *trash, bool waits, struct text *why)
 {
-    if (!json_folder_open_private(&trash->folder, trash->volume, FOLDER, true, why))
+    if (!json_folder_open_private(&trash->folder, trash->volume, TRASH_FOLDER, true, why))
         return false;
     trash->lock = json_folder_lock(&trash->folder, LOCK, waits, why);
     return trash->lock >= 0 && list_names(trash, why);
@@ -169,14 +174,26 @@ static bool remove_record(const struct trash *trash, const char *name, struct te
     return json_folder_remove(&trash->folder, record.bytes, why);
 }
 
+// A store that is out of reach must not keep the space.
+static void forget_schedules(const char *path)
+{
+    struct persistent_id id;
+    TEXT(ignored, 1); // a schedule that stays fails, which health reports
+    if (persistent_id_read_path(path, &id) == 0)
+        vm_schedules_forget(&id, &ignored);
+}
+
 // An administrator may have attached one of its disks to another VM (rule 75).
 static bool remove_vm(const struct trash *trash, const char *name, struct text *why)
 {
     TEXT(path, PATH_MAX + NAME_MAX);
     text_add(&path, "%s/%s", trash->folder.path, name);
-    return (!has_name(trash, name) ||
-            vm_uses_check_none(&(struct vm_uses_query){.path = path.bytes}, why)) &&
-           remove_record(trash, name, why) && machine_directory_discard(path.bytes, why);
+    if ((has_name(trash, name) &&
+         !vm_uses_check_none(&(struct vm_uses_query){.path = path.bytes}, why)) ||
+        !remove_record(trash, name, why))
+        return false;
+    forget_schedules(path.bytes);
+    return machine_directory_discard(path.bytes, why);
 }
 
 bool trash_list(const char *volume, struct layout_list *entries, struct text *why)
@@ -201,27 +218,29 @@ bool trash_list(const char *volume, struct layout_list *entries, struct text *wh
 // --- space ---------------------------------------------------------------------------------------
 
 // How much the volume lacks of the space that the trash leaves free.
-static bool find_shortage(const char *volume, uint64_t *bytes, struct text *why)
+static bool find_shortage(const struct trash *trash, uint64_t *bytes, struct text *why)
 {
+    const char *volume = trash->volume;
     struct statvfs space;
     if (statvfs(volume, &space) != 0) {
         text_fail(why, code_of_errno(errno), "%s: %s", volume, strerror(errno));
         return false;
     }
-    uint64_t spare = MIN(space.f_blocks * space.f_frsize / SPARE_FRACTION, SPARE_BYTES_MAX);
+    uint64_t spare = MIN(space.f_blocks * space.f_frsize / SPARE_FRACTION, SPARE_BYTES_MAX) +
+                     trash->wanted_bytes;
     *bytes = spare - MIN(spare, space.f_bavail * space.f_frsize);
     return true;
 }
 
 // What is still lacking when the daemon has stopped freeing blocks, which it does in the
 // background. Shared blocks are not freed at all.
-static uint64_t await_space(const char *volume)
+static uint64_t await_space(const struct trash *trash)
 {
     enum { LOOK_US = 50000, STILL_LOOKS = 20 };
     uint64_t least = UINT64_MAX, shortage;
     TEXT(ignored, 1); // the next round reports it
     for (unsigned looks = 0; looks < STILL_LOOKS; looks++, usleep(LOOK_US)) {
-        if (!find_shortage(volume, &shortage, &ignored) || shortage == 0)
+        if (!find_shortage(trash, &shortage, &ignored) || shortage == 0)
             return 0;
         looks = shortage < least ? 0 : looks;
         least = MIN(least, shortage);
@@ -249,11 +268,12 @@ static uint64_t count_bytes(const struct vm *vm)
 // --- in and out ----------------------------------------------------------------------------------
 
 // What cannot be read is no obstacle: that would destroy the VM.
-bool trash_admits(const struct vm *vm, struct text *obstacle)
+bool trash_admits(const struct vm *vm, const struct remarks *remarks, struct text *obstacle)
 {
     CLEANUP_PATHS struct paths volume = {.count = 0};
     CLEANUP_PATHS struct paths annexes = {.count = 0};
     uint64_t shortage;
+    TEXT(doubt, WHY_BYTES);
     TEXT(ignored, 1); // see above
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
     mount_type_find_volume(vm->directory, &volume);
@@ -261,12 +281,17 @@ bool trash_admits(const struct vm *vm, struct text *obstacle)
         text_add(obstacle, "only root has a trash");
     else if (volume.count == 0 || !path_is_below(vm->directory, volume.each[0]))
         text_add(obstacle, "it was not below the mount point of a volume");
-    else if (vm->lock < 0 || (find_shortage(volume.each[0], &shortage, &ignored) && shortage > 0))
+    else if (vm->lock < 0 ||
+             (find_shortage(&(struct trash){.volume = volume.each[0]}, &shortage, &ignored) &&
+              shortage > 0))
         text_add(obstacle, "%s is short of space", volume.each[0]);
     else if (folder >= 0 && annex_list_recorded(folder, &annexes) == 0 && annexes.count > 0)
         text_add(obstacle, "its snapshots took space on another volume");
-    else if (vm_is_under_quota(vm, volume.each[0]))
+    else if (vm_is_under_quota(vm, volume.each[0], &doubt) > 0)
         text_add(obstacle, "its files counted against a quota");
+    if (doubt.length > 0)
+        remark_warning(remarks, "%s may still count against a quota in the trash: %s", vm->name,
+                       doubt.bytes);
     return obstacle->length == 0;
 }
 
@@ -367,9 +392,15 @@ static void find_stem(const char *name, char stem[NAME_MAX + 1])
     stem[strcspn(stem, ".")] = '\0';
 }
 
-static bool is_in_last_day(uint64_t deleted_s)
+static bool is_from_future(uint64_t deleted_s)
 {
-    return clock_now_s(CLOCK_REALTIME) >= deleted_s + TRASH_KEEP_S - NOTICE_S;
+    return deleted_s > clock_now_s(CLOCK_REALTIME) + NOTICE_S;
+}
+
+static bool needs_notice(uint64_t deleted_s)
+{
+    return clock_now_s(CLOCK_REALTIME) >= deleted_s + TRASH_KEEP_S - NOTICE_S ||
+           is_from_future(deleted_s);
 }
 
 bool trash_is_due(const char *volume)
@@ -385,29 +416,37 @@ bool trash_is_due(const char *volume)
         find_stem(trash.names.each[i], stem);
         if (!parse_name(stem, &deleted_s, id))
             continue;
-        if (!is_whole(&trash, stem) || is_in_last_day(deleted_s))
+        if (!is_whole(&trash, stem) || needs_notice(deleted_s))
             return true;
         has_vms = true;
     }
-    return has_vms && (!find_shortage(volume, &shortage, &ignored) || shortage > 0);
+    return has_vms && (!find_shortage(&trash, &shortage, &ignored) || shortage > 0);
 }
 
 // A host purges a VM only a day after it has first seen it in its last day. So a clock that is
-// wrong, here or where the VM was deleted, cannot empty the trash at once.
+// wrong, here or where the VM was deleted, cannot empty the trash at once. A VM that is dated in
+// the future gets its whole time from a notice of its own.
 static bool has_expired(const struct trash *trash, struct trash_entry *entry, struct text *why)
 {
     char host[HOST_NAME_MAX + 1];
-    if (!is_in_last_day(entry->deleted_s))
+    struct host_clocks clocks = {.asked_ms = 0};
+    bool is_ahead = is_from_future(entry->deleted_s);
+    TEXT(key, HOST_NAME_MAX + 16);
+    if (!needs_notice(entry->deleted_s))
         return false;
     node_name_own(host);
-    uint64_t now_s = clock_now_s(CLOCK_REALTIME), noticed_s = json_number(entry->notices, host);
+    text_add(&key, "%s%s", host, is_ahead ? " (future)" : "");
+    uint64_t now_s = clock_now_s(CLOCK_REALTIME),
+             noticed_s = json_number(entry->notices, key.bytes);
     if (noticed_s != 0 && noticed_s <= now_s)
-        return now_s >= MAX(entry->deleted_s + TRASH_KEEP_S, noticed_s + NOTICE_S);
+        return now_s >= (is_ahead ? noticed_s + TRASH_KEEP_S
+                                  : MAX(entry->deleted_s + TRASH_KEEP_S, noticed_s + NOTICE_S)) &&
+               clock_facts_doubt(host_clocks_read(&clocks, trash->volume), TRASH_KEEP_S) == NULL;
     if (!json_object_is_type(entry->notices, json_type_object)) {
         json_object_put(entry->notices);
         entry->notices = json_object_new_object();
     }
-    json_add_number(entry->notices, host, now_s);
+    json_add_number(entry->notices, key.bytes, now_s);
     save(trash, basename(entry->path), entry, why);
     return false;
 }
@@ -436,41 +475,125 @@ static void tend_vm(const struct trash *trash, const char *name, uint64_t *short
     uint64_t deleted_s;
     parse_name(name, &deleted_s, entry.vm_id);
     bool is_early = *shortage > 0;
-    if (!is_early && !is_in_last_day(deleted_s))
+    if (!is_early && !needs_notice(deleted_s))
         return;
     bool is_read = load(trash, name, &entry, why);
     if ((is_early || (is_read && has_expired(trash, &entry, why))) && remove_vm(trash, name, why)) {
         *shortage -= MIN(*shortage, entry.bytes);
         announce(&entry, is_early);
         if (is_early && *shortage == 0)
-            *shortage = await_space(trash->volume);
+            *shortage = await_space(trash);
     }
 }
 
-bool trash_tend(const char *volume, struct text *why)
+static bool tend(const struct trash *trash, struct text *why)
 {
-    TRASH(trash, volume);
     uint64_t shortage, deleted_s;
-    if (!trash_is_due(volume) || !open_to_change(&trash, false, why) ||
-        !find_shortage(volume, &shortage, why))
-        return why->length == 0;
-    for (size_t i = 0; i < trash.names.count; i++) {
-        const char *name = trash.names.each[i];
+    if (!find_shortage(trash, &shortage, why))
+        return false;
+    for (size_t i = 0; i < trash->names.count; i++) {
+        const char *name = trash->names.each[i];
         char stem[NAME_MAX + 1], id[PERSISTENT_ID_BYTES];
         TEXT(problem, WHY_BYTES);
         find_stem(name, stem);
         if (!parse_name(stem, &deleted_s, id))
             continue;
-        if (!is_whole(&trash, stem)) {
-            if (remove_vm(&trash, stem, &problem))
-                unlinkat(trash.folder.descriptor, name, 0);
+        if (!is_whole(trash, stem)) {
+            if (remove_vm(trash, stem, &problem))
+                unlinkat(trash->folder.descriptor, name, 0);
         } else if (strcmp(name, stem) == 0) {
-            tend_vm(&trash, name, &shortage, &problem);
+            tend_vm(trash, name, &shortage, &problem);
         }
         if (why->length == 0 && problem.length > 0)
             text_fail(why, problem.code, "%s", problem.bytes);
     }
     return why->length == 0;
+}
+
+bool trash_tend(const char *volume, struct text *why)
+{
+    TRASH(trash, volume);
+    if (trash_is_due(volume) && open_to_change(&trash, false, why))
+        return tend(&trash, why);
+    return why->length == 0;
+}
+
+static bool has_snapshots(const char *folder)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    bool has_any = false;
+    paths_add_entries(&names, AT_FDCWD, folder);
+    for (size_t i = 0; i < names.count; i++)
+        has_any |= names.each[i][0] != '.';
+    return has_any;
+}
+
+// The daemon tells which blocks a file shares, but not with whom. Beside snapshots they may all be
+// shared with those, and then count. Otherwise another VM has them, and keeps them.
+static uint64_t estimate_file(const FTSENT *entry)
+{
+    struct lunfs_usage usage;
+    TEXT(snapshots, PATH_MAX);
+    text_add(&snapshots, "%.*s" MACHINE_SNAPSHOTS, entry->fts_pathlen - entry->fts_namelen,
+             entry->fts_path);
+    CLEANUP_CLOSE int file = open(entry->fts_path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (file < 0 || ioctl(file, LUNFS_IOC_USAGE, &usage) != 0)
+        return 0;
+    return usage.exclusive_bytes + (has_snapshots(snapshots.bytes) ? usage.shared_bytes : 0);
+}
+
+// Snapshots share most of their blocks, so they are left out, as is what cannot be read. That can
+// only refuse a writer.
+static uint64_t estimate_bytes(struct trash *trash)
+{
+    uint64_t bytes = 0;
+    FTS *tree = fts_open((char *[]){trash->folder.path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    for (FTSENT *entry; tree != NULL && (entry = fts_read(tree)) != NULL;) {
+        if (entry->fts_info == FTS_D && strcmp(entry->fts_name, MACHINE_SNAPSHOTS) == 0)
+            fts_set(tree, entry, FTS_SKIP);
+        bytes += entry->fts_info == FTS_F ? estimate_file(entry) : 0;
+    }
+    if (tree != NULL)
+        fts_close(tree);
+    return bytes;
+}
+
+static bool find_free(const char *folder, uint64_t *bytes)
+{
+    struct statvfs space;
+    if (statvfs(folder, &space) != 0)
+        return false;
+    *bytes = space.f_blocks > 0 ? space.f_bavail * space.f_frsize : UINT64_MAX; // it has no limit
+    return true;
+}
+
+bool trash_find_space(const char *folder, uint64_t bytes, bool is_dry_run, uint64_t *free_bytes)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    TEXT(inside, PATH_MAX + 2);
+    TEXT(ignored, 1); // the writer learns what is free, and the service logs the rest
+    if (!find_free(folder, free_bytes))
+        return false;
+    text_add(&inside, "%s/.", folder);
+    if (bytes > *free_bytes)
+        mount_type_find_volume(inside.bytes, &volume);
+    TRASH(trash, volume.count > 0 ? volume.each[0] : NULL);
+    if (volume.count == 0 || !open_to_read(&trash, &ignored) || trash.names.count == 0)
+        return true;
+    uint64_t possible_bytes = *free_bytes + estimate_bytes(&trash);
+    if (bytes > possible_bytes)
+        return true;
+    if (is_dry_run) {
+        *free_bytes = possible_bytes;
+        return true;
+    }
+    TRASH(locked, trash.volume);
+    locked.wanted_bytes = bytes;
+    if (open_to_change(&locked, true, &ignored)) {
+        tend(&locked, &ignored);
+        await_space(&locked);
+    }
+    return find_free(folder, free_bytes);
 }
 
 static bool are_all_running(const struct paths *volumes)

@@ -13,6 +13,8 @@
 #include "hypervisor/store/layout.h"
 #include "hypervisor/vm/vm.h"
 
+struct remarks;
+
 enum { TRASH_DAYS = 7, TRASH_KEEP_S = TRASH_DAYS * 24 * 3600 };
 
 struct trash_entry {
@@ -36,8 +38,9 @@ void trash_entries_release(struct layout_list *entries);
 // failure, after the others have been added.
 bool trash_list(const char *volume, struct layout_list *entries, struct text *why);
 
-// False with a phrase in `obstacle` if the VM cannot be kept.
-bool trash_admits(const struct vm *vm, struct text *obstacle);
+// False with a phrase in `obstacle` if the VM cannot be kept. Quotas that cannot be read are only a
+// warning.
+bool trash_admits(const struct vm *vm, const struct remarks *remarks, struct text *obstacle);
 // By the holder of the VM's lock, after trash_admits. Succeeds without a change if it finds a
 // further `obstacle`.
 bool trash_put(const struct vm *vm, struct json_object *settings, struct text *obstacle,
@@ -54,3 +57,8 @@ bool trash_tend(const char *volume, struct text *why);
 // The same for all volumes in a process of its own, for a caller that must not wait. Does nothing
 // while a volume is in trouble.
 void trash_tend_detached(void);
+
+// How much a writer can have in `folder`, which is sure to need `bytes`. If less is free, the trash
+// is tended as if they had been written already, unless they cannot fit even then. A dry run purges
+// nothing, and counts the trash as free. False with errno.
+bool trash_find_space(const char *folder, uint64_t bytes, bool is_dry_run, uint64_t *free_bytes);

@@ -113,7 +113,8 @@ static bool add_all(struct json_object *values, const struct route *route,
 static bool add_body(struct json_object *values, const struct route *route, const char *body,
                      size_t length, struct text *why)
 {
-    static const char byte_order_mark[3] = "\xef\xbb\xbf"; // PowerShell writes one
+    [[gnu::nonstring]] static const char byte_order_mark[3] =
+        "\xef\xbb\xbf"; // PowerShell writes one
     TEXT(problem, 200);
     if (length >= 3 && memcmp(body, byte_order_mark, 3) == 0) {
         body += 3;

@@ -14,7 +14,8 @@ static const struct field fields_balance[] = {
 const struct route routes_cluster[] = {
     {ROUTE("GET", "/conditions", "listConditions", VIEWER, QUERY), .is_filtered = true,
      .summary = "List all that is wrong in the cluster",
-     .command = "lunvm status --json --max-age=3s", .schema = "ClusterHealth", .cache_s = 1,
+     .command = "lunvm status --json --search --max-age=3s", .schema = "ClusterHealth",
+     .cache_s = 1,
      .fields = {ROUTE_FIELDS({FIELD("vms", FLAG, "Also list each VM's last backup and replica")})}},
     {ROUTE("GET", "/health", "getHealth", VIEWER, QUERY),
      .summary = "Check this node and its volumes, with a remedy for each finding",

@@ -12,6 +12,7 @@
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/broker/access.h"
+#include "hypervisor/web/broker/child.h"
 #include "hypervisor/web/broker/declaring.h"
 #include "hypervisor/web/broker/places.h"
 
@@ -134,14 +135,13 @@ static bool confine(struct request *request, const struct field *field, const ch
     return true;
 }
 
-// Adds one word for each value of the field, after `prefix`.
-static bool add_values(struct builder *builder, const struct field *field, const char *prefix)
+// Without an `option` they are operands.
+static bool add_values(struct builder *builder, const struct field *field, const char *option)
 {
     struct json_object *items = json_object_object_get(builder->request->values, field->name);
     for (size_t i = 0; i < json_length(items); i++) {
         const char *value = json_object_get_string(json_object_array_get_idx(items, i));
         char confined[WEB_TEXT_BYTES + 1];
-        TEXT(word, WEB_TEXT_BYTES + 2 * ROUTE_NAME_BYTES);
         if (field->kind == FIELD_CONTENT && builder->arguments->content != NULL)
             return request_refuse(builder->request, 400,
                                   "give only one of '%s' and the members that exclude it",
@@ -154,8 +154,7 @@ static bool add_values(struct builder *builder, const struct field *field, const
         if (!confine(builder->request, field, value, confined) ||
             !access_admit_word(builder->request, field, confined))
             return false;
-        text_add(&word, "%s%s", prefix, confined);
-        paths_add(&builder->arguments->words, word.bytes);
+        cli_request_add(&builder->arguments->call, option, confined);
     }
     return true;
 }
@@ -165,20 +164,17 @@ static bool add_values(struct builder *builder, const struct field *field, const
 static bool add_option(struct builder *builder, const struct field *field)
 {
     TEXT(operand, ROUTE_NAME_BYTES + 2);
-    TEXT(option, ROUTE_NAME_BYTES + 3);
+    TEXT(option, ROUTE_NAME_BYTES);
     text_add(&operand, "{%s}", field->name);
     if (strstr(builder->request->match.route->command, operand.bytes) != NULL ||
         !json_object_object_get_ex(builder->request->values, field->name, NULL))
         return true;
-    text_add(&option, "--%s", field->option != NULL ? field->option : field->name);
+    text_add(&option, "%s", field->option != NULL ? field->option : field->name);
     for (char *at = strchr(option.bytes, '_'); at != NULL; at = strchr(at, '_'))
         *at = '-';
-    if (field->kind == FIELD_FLAG) {
-        paths_add(&builder->arguments->words, option.bytes);
-        return true;
-    }
-    text_add(&option, "=");
-    return add_values(builder, field, option.bytes);
+    if (field->kind == FIELD_FLAG)
+        cli_request_add(&builder->arguments->call, option.bytes, NULL);
+    return field->kind == FIELD_FLAG || add_values(builder, field, option.bytes);
 }
 
 static bool add_operand(struct builder *builder, const char *name)
@@ -189,14 +185,13 @@ static bool add_operand(struct builder *builder, const char *name)
     if (value == NULL) {
         const struct field *field = route_find_field(request->match.route, name);
         CHECK(field != NULL);
-        return add_values(builder, field, "");
+        return add_values(builder, field, NULL);
     }
     if (strcmp(name, "vm") == 0) {
         if (!places_find_vm(request))
             return false;
         // lunfs knows only directories.
-        bool takes_id =
-            request->vm_id[0] != '\0' && begins_with(request->match.route->command, "lunvm ");
+        bool takes_id = request->vm_id[0] != '\0' && web_child_is_lunvm(&builder->arguments->call);
         if (!request->is_new_vm)
             value = takes_id ? request->vm_id : request->vm;
     } else if (strcmp(name, "volume") == 0) {
@@ -206,7 +201,7 @@ static bool add_operand(struct builder *builder, const char *name)
     } else if (strchr(value, '/') != NULL || value[0] == '.') {
         return request_refuse(request, 400, "invalid %s name '%.255s'", name, value);
     }
-    paths_add(&builder->arguments->words, value);
+    cli_request_add(&builder->arguments->call, NULL, value);
     return true;
 }
 
@@ -216,22 +211,33 @@ bool arguments_build(struct request *request, const char *content_path, struct a
     struct builder builder = {request, content_path, arguments};
     char template[128], *rest;
     text_copy(template, sizeof(template), route->command);
+    struct text name;
+    text_init(&name, arguments->call.name, sizeof(arguments->call.name));
     char *word = strtok_r(template, " ", &rest);
-    for (; word != NULL && word[0] != '{'; word = strtok_r(NULL, " ", &rest))
-        paths_add(&arguments->words, word);
+    for (; word != NULL && word[0] != '{'; word = strtok_r(NULL, " ", &rest)) {
+        const char *own = strsep(&word, "=");
+        if (own[0] == '-')
+            cli_request_add(&arguments->call, own + 2, word);
+        else
+            text_add(&name, "%s%s", name.length > 0 ? " " : "", own);
+    }
     for (size_t i = 0; route_field_at(route, i) != NULL; i++) {
         if (!add_option(&builder, route_field_at(route, i)))
             return false;
     }
     if (route->declares)
-        paths_add(&arguments->words, request->is_new_vm ? "--expect=new" : "--expect=existing");
-    paths_add(&arguments->words, "--");
+        cli_request_add(&arguments->call, "expect", request->is_new_vm ? "new" : "existing");
     for (; word != NULL; word = strtok_r(NULL, " ", &rest)) {
         word[strlen(word) - 1] = '\0';
         if (!add_operand(&builder, word + 1))
             return false;
     }
     return true;
+}
+
+void arguments_deinit(struct arguments *arguments)
+{
+    cli_request_deinit(&arguments->call);
 }
 
 void arguments_add_title(const struct request *request, struct text *title)

@@ -1,20 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-// The argument vector of a route's command. Options are written as --name=VALUE and operands
-// follow "--", so that no value can be taken for an option.
+// The call of a route's subcommand: its row, with the request's values confined to the volumes.
 #pragma once
 
 #include <stdbool.h>
 
-#include "base/host/paths.h"
+#include "base/cli/request.h"
 #include "hypervisor/web/broker/request.h"
 
 struct text;
 
-// Zeroed at first.
 struct arguments {
-    struct paths words;  // the first is "lunvm" or "lunfs"
+    struct cli_request call;
     const char *content; // to be stored at `content_path` for the command, or NULL
 };
+
+#define ARGUMENTS(name)                                                                            \
+    __attribute__((cleanup(arguments_deinit))) struct arguments name = {.content = NULL}
+void arguments_deinit(struct arguments *arguments);
 
 // `content_path` may be NULL if the route has no FIELD_CONTENT. On false it has refused the
 // request.

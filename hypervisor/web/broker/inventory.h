@@ -94,4 +94,4 @@ bool inventory_store(const struct vm_inventory *inventory);
 void inventory_describe(const struct vm_inventory *inventory, struct json_object *object);
 
 // Keeps the file up to date, and never returns. `programs` is the directory of lunvm.
-_Noreturn void inventory_keep(const char *programs);
+_Noreturn void inventory_keep(void);

@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/tool/program/subcommands.h"
 #include "hypervisor/web/broker/inventory.h"
 
 enum { RETRY_MS = 5000 }; // after the file could not be written
@@ -116,14 +117,13 @@ static void clear(struct vm_inventory *inventory)
     inventory->header.is_complete = false;
 }
 
-static void follow(struct keeper *keeper, const char *programs)
+static void follow(struct keeper *keeper)
 {
     const struct child_options options = {
         .directory = STATE_EMPTY, .death_signal = SIGKILL, .closes_files = true};
     struct line_feed feed;
-    TEXT(program, PATH_MAX);
-    text_add(&program, "%s/lunvm", programs);
-    line_feed_start(&feed, CHILD_ARGUMENTS(program.bytes, "watch"), &options);
+    if (line_feed_start(&feed, NULL, &options) == 0 && feed.child.pid == 0)
+        exit(tool_main(0, NULL, &(struct cli_request){.name = "lunvm watch"}));
     while (feed.descriptor >= 0) {
         if (poll(&(struct pollfd){feed.descriptor, POLLIN, 0}, 1, RETRY_MS) > 0)
             line_feed_read(&feed, take_line, keeper);
@@ -132,7 +132,7 @@ static void follow(struct keeper *keeper, const char *programs)
     }
 }
 
-void inventory_keep(const char *programs)
+void inventory_keep(void)
 {
     struct keeper keeper = {.inventory.header.format = INVENTORY_FORMAT};
     struct vm_inventory *inventory = &keeper.inventory;
@@ -140,7 +140,7 @@ void inventory_keep(const char *programs)
     for (;;) {
         clear(inventory);
         publish(&keeper);
-        follow(&keeper, programs);
+        follow(&keeper);
         text_copy(inventory->header.problem, INVENTORY_PROBLEM_BYTES,
                   "`lunvm watch` has ended; see the log of lunvm-web");
         publish(&keeper);

@@ -29,11 +29,6 @@ static bool is_usable(const char *volume, struct text *why)
     return health.state == MOUNT_RUNNING;
 }
 
-static int by_name(const void *one, const void *other)
-{
-    return strcmp(*(char *const *)one, *(char *const *)other);
-}
-
 bool places_usable_volumes(struct paths *volumes, struct text *why)
 {
     CLEANUP_PATHS struct paths all = {.count = 0};
@@ -42,7 +37,7 @@ bool places_usable_volumes(struct paths *volumes, struct text *why)
         text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
         return false;
     }
-    qsort((void *)all.each, all.count, sizeof(all.each[0]), by_name);
+    paths_sort(&all);
     for (size_t i = 0; i < all.count; i++) {
         if (is_usable(all.each[i], why))
             paths_add(volumes, all.each[i]);

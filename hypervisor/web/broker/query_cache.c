@@ -30,7 +30,7 @@ static int64_t last_change_ms(void)
     return file >= 0 && read(file, &time_ms, sizeof(time_ms)) == sizeof(time_ms) ? time_ms : 0;
 }
 
-char *query_cache_open(struct query_cache *cache, const struct paths *words,
+char *query_cache_open(struct query_cache *cache, const struct cli_request *call,
                        const struct route *route, size_t *length)
 {
     char name[DIGEST_LENGTH + 1];
@@ -40,8 +40,9 @@ char *query_cache_open(struct query_cache *cache, const struct paths *words,
     *cache = (struct query_cache){.file = -1};
     if (route->cache_s == 0)
         return NULL;
-    for (size_t i = 0; i < words->count; i++)
-        text_add(&key, "%s\n", words->each[i]);
+    text_add(&key, "%s\n", call->name);
+    for (size_t i = 0; i < call->count; i++)
+        text_add(&key, "%s=%s\n", call->members[i].option ?: "", call->members[i].value ?: "");
     state_digest(key.bytes, name);
     text_add(&path, STATE_CACHE "/%s", name);
     int64_t oldest_ms = state_clock_ms() - (int64_t)route->cache_s * 1000,

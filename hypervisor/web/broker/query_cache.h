@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/host/paths.h"
+#include "base/cli/request.h"
 #include "hypervisor/web/api/route.h"
 
 struct query_cache {
@@ -17,7 +17,7 @@ struct query_cache {
 
 // Returns output, which the caller frees, of a command that ended at most `cache_s` ago or while
 // this call waited. With NULL the caller runs it, and stores the output if it succeeds.
-char *query_cache_open(struct query_cache *cache, const struct paths *words,
+char *query_cache_open(struct query_cache *cache, const struct cli_request *call,
                        const struct route *route, size_t *length);
 void query_cache_store(struct query_cache *cache, const char *output, size_t length);
 void query_cache_close(struct query_cache *cache);

@@ -51,7 +51,7 @@ struct request {
     char vm_id[PERSISTENT_ID_BYTES]; // its ID; empty if it is no whole VM, or a hidden one
     bool is_new_vm;                  // {vm} does not exist, and the route declares it
     int64_t upload_bytes;
-    const char *warnings; // the file for those of its commands, or NULL
+    const char *warnings; // the file for those of a task's command
 };
 
 // Sends the head of a reply (channel.h), and releases `head`, which may be NULL. `length` -1: the

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -17,27 +18,18 @@
 #include "hypervisor/web/broker/query_cache.h"
 #include "hypervisor/web/broker/tasks.h"
 
-enum { STEP_MS = 100, RESULT_BYTES_MAX = 256 * 1024, RESULT_DEPTH = 16, WARNINGS_MAX = 200 };
-
-// The whole output, or else its last line: a migration prints one object for each step.
-static struct json_object *parse_last(const char *text, size_t length)
-{
-    while (length > 0 && text[length - 1] == '\n')
-        length--;
-    struct json_object *whole =
-        length <= RESULT_BYTES_MAX ? members_parse(text, length, RESULT_DEPTH, NULL) : NULL;
-    const char *line = memrchr(text, '\n', length);
-    if (whole != NULL || line == NULL)
-        return whole;
-    return members_parse(line, (size_t)(text + length - line), RESULT_DEPTH, NULL);
-}
+enum { STEP_MS = 100, RESULT_BYTES_MAX = 256 * 1024, PROGRESS_DEPTH = 2, WARNINGS_MAX = 200 };
 
 // A line is written at once, and a read takes all that the pipe holds.
 static bool read_progress(int pipe, struct json_object *task)
 {
     char lines[64 * 1024];
     ssize_t count = read(pipe, lines, sizeof(lines));
-    struct json_object *progress = count > 0 ? parse_last(lines, (size_t)count) : NULL;
+    if (count <= 0)
+        return false;
+    const char *last = memrchr(lines, '\n', (size_t)count - 1) ?: lines;
+    struct json_object *progress =
+        members_parse(last, (size_t)(lines + count - last), PROGRESS_DEPTH, NULL);
     if (progress != NULL)
         json_object_object_add(task, "progress", progress);
     return progress != NULL;
@@ -83,23 +75,18 @@ static bool watch(struct child *child, int progress, const char *id, struct json
 
 // Returns the final state, with a sentence in `why` unless it has succeeded.
 static const char *run(const struct request *request, const char *id, struct json_object *task,
-                       const struct paths *words, struct text *why)
+                       const struct cli_request *call, struct text *why)
 {
     CLEANUP_CHILD struct child child = {0};
     int progress[2];
-    size_t length;
-    if (pipe2(progress, O_CLOEXEC | O_NONBLOCK) != 0 ||
-        !web_child_start(&child, request, words, -1, progress[1])) {
-        text_fail(why, CODE_PROGRAM_MISSING, "cannot run %s/%s: %s", request->programs,
-                  words->each[0], strerror(errno));
+    if (pipe2(progress, O_CLOEXEC | O_NONBLOCK) != 0)
+        text_fail(why, CODE_HOST_RESOURCES, "cannot start the task: %s", strerror(errno));
+    if (why->length > 0 || !web_child_start(&child, request, call, -1, progress[1], why))
         return "failed";
-    }
     close(progress[1]);
     bool is_cancelled = watch(&child, progress[0], id, task);
     close(progress[0]);
-    CLEANUP_FREE char *output = web_child_output(&child, &length);
-    if (output != NULL)
-        json_object_object_add(task, "result", parse_last(output, length));
+    json_object_object_add(task, "result", web_child_result(&child, RESULT_BYTES_MAX));
     if (child.status == 0)
         return "succeeded";
     if (is_cancelled && (child.signal != 0 || child.status > 128))
@@ -110,7 +97,7 @@ static const char *run(const struct request *request, const char *id, struct jso
 }
 
 static void run_to_end(const struct request *request, const char *id, struct json_object *task,
-                       const struct paths *words)
+                       const struct cli_request *call)
 {
     char input[TASK_PATH_BYTES], warnings[TASK_PATH_BYTES];
     struct request own = *request;
@@ -118,7 +105,7 @@ static void run_to_end(const struct request *request, const char *id, struct jso
     task_path(id, ".warnings", warnings);
     own.warnings = warnings;
     mknod(warnings, S_IFREG | 0600, 0);
-    const char *state = run(&own, id, task, words, &why);
+    const char *state = run(&own, id, task, call, &why);
     read_warnings(warnings, task);
     unlink(warnings);
     task_path(id, ".input", input);
@@ -136,14 +123,14 @@ static void run_to_end(const struct request *request, const char *id, struct jso
 }
 
 bool task_launch(const struct request *request, const char *id, struct json_object *task,
-                 const struct paths *words, int lock)
+                 const struct cli_request *call, int lock)
 {
     pid_t runner = fork();
     if (runner == 0) {
         close(request->channel);
         setsid();
         task_archive_renew();
-        run_to_end(request, id, task, words);
+        run_to_end(request, id, task, call);
         task_archive_renew();
         _exit(0);
     }

@@ -14,8 +14,8 @@
 #include "hypervisor/web/broker/request.h"
 #include "hypervisor/web/broker/state.h"
 
+struct cli_request;
 struct json_object;
-struct paths;
 
 enum { TASK_PATH_BYTES = 64 };
 
@@ -37,4 +37,4 @@ void task_wait(const char *id, unsigned seconds);
 
 // Runs the command of an admitted task in a new process, and closes `lock`. False with errno.
 bool task_launch(const struct request *request, const char *id, struct json_object *task,
-                 const struct paths *words, int lock);
+                 const struct cli_request *call, int lock);

@@ -5,10 +5,9 @@ import fs from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import process from "node:process";
-import { fileURLToPath } from "node:url";
 
 const [nodeRoot, output] = process.argv.slice(2).map((name) => path.resolve(name));
-const source = path.join(path.dirname(fileURLToPath(import.meta.url)), "src");
+const source = path.join(import.meta.dirname, "src");
 const modules = path.join(nodeRoot, "node_modules");
 const esbuild = createRequire(path.join(nodeRoot, "package.json"))("esbuild");
 
@@ -20,11 +19,10 @@ function bundledLibraries(metafile) {
 
 // Subfolders too: noVNC has parts under licences of their own.
 function licenceFiles(folder) {
-    return fs.readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-        const file = path.join(folder, entry.name);
-        if (entry.isDirectory()) return licenceFiles(file);
-        return /^(LICEN[CS]E|AUTHORS)/i.test(entry.name) ? [file] : [];
-    });
+    return fs
+        .readdirSync(folder, { recursive: true, withFileTypes: true })
+        .filter((entry) => !entry.isDirectory() && /^(LICEN[CS]E|AUTHORS)/i.test(entry.name))
+        .map((entry) => path.join(entry.parentPath, entry.name));
 }
 
 // Files whose terms are only in their opening comment, which the minifier drops.

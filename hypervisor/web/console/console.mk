@@ -11,14 +11,22 @@ node_root      := build/node
 node_stamp     := $(node_root)/node_modules/.installed
 api_types      := $(node_root)/openapi.d.ts
 
+# In the recipes and not a prerequisite, so that `sudo make install` needs no Node.js for a console that is up to date.
+require_node = version=$$(env node --version 2> /dev/null); major=$${version%%.*}; major=$${major\#v}; \
+    [ "$${major:-0}" -ge 26 ] && command -v npm > /dev/null || { \
+    echo "The web console needs Node.js 26 or later and its npm in PATH (node: $${version:-not found}," \
+         "npm: $$(command -v npm || echo not found)); see docs/admin/install.md." >&2; exit 1; }
+
 .PHONY: console format-console node-modules
 console: $(BUILD)/console/index.html
 node-modules: $(node_stamp) $(api_types)
+	@$(require_node)
 format-console: $(node_stamp)
+	@$(require_node)
 	@$(node_root)/node_modules/.bin/prettier --write --log-level warn '$(console_source)/src/**/*.{ts,tsx,css}'
 
 $(node_stamp): $(addprefix $(console_source)/,package.json package-lock.json .npmrc)
-	@command -v npm > /dev/null || tests/lib/install-packages console
+	@$(require_node)
 	@echo "  NPM     $(node_root)"
 	@mkdir -p $(node_root)
 	@cp $^ $(node_root)/
@@ -26,6 +34,7 @@ $(node_stamp): $(addprefix $(console_source)/,package.json package-lock.json .np
 	@touch $@
 
 $(api_types): docs/reference/openapi.json $(node_stamp)
+	@$(require_node)
 	@echo "  TYPES   $@"
 	@$(node_root)/node_modules/.bin/openapi-typescript $< --root-types --root-types-no-schema-prefix \
 	    --empty-objects-unknown --output $@ > /dev/null
@@ -33,5 +42,6 @@ $(api_types): docs/reference/openapi.json $(node_stamp)
 # With build/ in PATH, GNU make 4.3 takes the directory build/node for the program, and env does not.
 $(BUILD)/console/index.html: $(api_types) $(addprefix $(console_source)/,bundle.mjs tsconfig.json) \
                              $(shell find $(console_source)/src)
+	@$(require_node)
 	@echo "  BUNDLE  $(@D)"
 	@env node $(console_source)/bundle.mjs $(node_root) $(@D)

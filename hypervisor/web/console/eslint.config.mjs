@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // ESLint's rules for the console and for tests/web. tests/house/lint runs it in the root of the repository.
 import { createRequire } from "node:module";
-import { URL, fileURLToPath } from "node:url";
 
-const load = createRequire(new URL("../../../build/node/package.json", import.meta.url));
+const load = createRequire(`${import.meta.dirname}/../../../build/node/package.json`);
 const { defineConfig } = load("eslint/config");
 const javascript = load("@eslint/js");
 const typescript = load("typescript-eslint");
@@ -18,7 +17,7 @@ export default defineConfig(
         files: ["hypervisor/web/console/src/**/*.{ts,tsx}"],
         extends: [typescript.configs.strictTypeChecked],
         languageOptions: {
-            parserOptions: { project: "tsconfig.json", tsconfigRootDir: fileURLToPath(new URL(".", import.meta.url)) },
+            parserOptions: { project: "tsconfig.json", tsconfigRootDir: import.meta.dirname },
         },
         rules: {
             "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],

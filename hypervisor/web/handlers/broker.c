@@ -33,18 +33,18 @@ static int take_signals(sigset_t *ours)
     return signals;
 }
 
-static void start_inventory(struct child *child, const char *programs, int delay_ms)
+static void start_inventory(struct child *child, int delay_ms)
 {
     const struct child_options options = {
         .death_signal = SIGKILL, .closes_files = true, .has_session = true};
     if (child_fork(child, &options) != 0 || child->pid != 0)
         return;
     poll(NULL, 0, delay_ms);
-    inventory_keep(programs);
+    inventory_keep();
 }
 
 // Returns how many workers have ended. Nobody must take a dead keeper's inventory for current.
-static unsigned reap(struct child *inventory, const char *programs)
+static unsigned reap(struct child *inventory)
 {
     unsigned count = 0;
     for (pid_t pid; (pid = waitpid(-1, NULL, WNOHANG)) > 0;) {
@@ -55,7 +55,7 @@ static unsigned reap(struct child *inventory, const char *programs)
         child_detach(inventory);
         child_release(inventory);
         unlink(INVENTORY_FILE);
-        start_inventory(inventory, programs, INVENTORY_RESTART_MS);
+        start_inventory(inventory, INVENTORY_RESTART_MS);
     }
     return count;
 }
@@ -88,7 +88,7 @@ bool broker_run(int control, const char *programs)
     CLEANUP_CHILD struct child copier;
     start_copying_users(&copier);
     CLEANUP_CLOSE int signals = take_signals(&ours);
-    start_inventory(&inventory, programs, 0);
+    start_inventory(&inventory, 0);
     for (unsigned workers = 0;;) {
         struct pollfd files[] = {{signals, POLLIN, 0}, {control, POLLIN, 0}};
         struct signalfd_siginfo signal;
@@ -97,7 +97,7 @@ bool broker_run(int control, const char *programs)
         if (files[0].revents != 0 && read(signals, &signal, sizeof(signal)) == sizeof(signal) &&
             signal.ssi_signo != SIGCHLD)
             return true;
-        unsigned ended = reap(&inventory, programs);
+        unsigned ended = reap(&inventory);
         workers -= ended < workers ? ended : workers;
         if (files[1].revents == 0)
             continue;

@@ -67,20 +67,16 @@ static void relay(struct request *request, int peer, const char *what)
     }
 }
 
-// `option` may be NULL. On false it has refused the request.
-static bool start(struct request *request, struct child *child, const char *option, int stream)
+// `socket` may be NULL. On false it has refused the request.
+static bool start(struct request *request, struct child *child, const char *socket, int stream)
 {
-    struct arguments arguments = {.content = NULL};
-    CLEANUP_PATHS struct paths words = {.count = 0};
-    bool is_built = arguments_build(request, NULL, &arguments);
-    for (size_t i = 0; i < arguments.words.count; i++) {
-        if (option != NULL && strcmp(arguments.words.each[i], "--") == 0)
-            paths_add(&words, option);
-        paths_add(&words, arguments.words.each[i]);
-    }
-    paths_deinit(&arguments.words);
-    return is_built && (web_child_start(child, request, &words, stream, -1) ||
-                        request_refuse(request, 500, "cannot run lunvm: %s", strerror(errno)));
+    ARGUMENTS(arguments);
+    TEXT(why, PATH_MAX);
+    if (socket != NULL)
+        cli_request_add(&arguments.call, "socket", socket);
+    return arguments_build(request, NULL, &arguments) &&
+           (web_child_start(child, request, &arguments.call, stream, -1, &why) ||
+            request_refuse_why(request, 500, &why));
 }
 
 static void refuse_for(struct request *request, const struct child *child)
@@ -93,9 +89,9 @@ static void refuse_for(struct request *request, const struct child *child)
 void handle_screen(struct request *request)
 {
     CLEANUP_CHILD struct child child = {0};
-    TEXT(option, 100);
-    text_add(&option, "--socket=" STATE_SCREENS "/%d", getpid());
-    if (!start(request, &child, option.bytes, -1))
+    TEXT(path, 100);
+    text_add(&path, STATE_SCREENS "/%d", getpid());
+    if (!start(request, &child, path.bytes, -1))
         return;
     for (int64_t deadline_ms = state_clock_ms() + SCREEN_START_MS;
          state_clock_ms() < deadline_ms;) {
@@ -103,7 +99,7 @@ void handle_screen(struct request *request)
             refuse_for(request, &child);
             return;
         }
-        CLEANUP_CLOSE int screen = local_socket_connect(strchr(option.bytes, '/'));
+        CLEANUP_CLOSE int screen = local_socket_connect(path.bytes);
         if (screen >= 0) {
             relay(request, screen, "screen");
             return;

@@ -63,25 +63,23 @@ static void relay(struct request *request, struct child *child, int output)
         channel_write_frame(request->channel, "", 0);
 }
 
-static void run(struct request *request, const struct paths *words)
-{
-    CLEANUP_CHILD struct child child = {0};
-    int ends[2] = {-1, -1};
-    bool is_started = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0 &&
-                      web_child_start(&child, request, words, ends[1], -1);
-    cleanup_close_descriptor(&ends[1]);
-    if (is_started)
-        relay(request, &child, ends[0]);
-    else
-        request_refuse(request, 500, "cannot run %s: %s", words->each[0], strerror(errno));
-    cleanup_close_descriptor(&ends[0]);
-    child_wait(&child, END_MS); // it records its event also if the client has left
-}
-
 void handle_extract(struct request *request)
 {
-    struct arguments arguments = {.content = NULL};
-    if (arguments_build(request, NULL, &arguments))
-        run(request, &arguments.words);
-    paths_deinit(&arguments.words);
+    ARGUMENTS(arguments);
+    CLEANUP_CHILD struct child child = {0};
+    int ends[2] = {-1, -1};
+    TEXT(why, PATH_MAX);
+    if (!arguments_build(request, NULL, &arguments))
+        return;
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        text_add(&why, "cannot begin the download: %s", strerror(errno));
+    else
+        web_child_start(&child, request, &arguments.call, ends[1], -1, &why);
+    cleanup_close_descriptor(&ends[1]);
+    if (why.length == 0)
+        relay(request, &child, ends[0]);
+    else
+        request_refuse_why(request, 500, &why);
+    cleanup_close_descriptor(&ends[0]);
+    child_wait(&child, END_MS); // it records its event also if the client has left
 }

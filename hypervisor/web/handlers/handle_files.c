@@ -137,18 +137,15 @@ static bool check_unused(struct request *request, const char *path)
 
 static bool check_not_held(struct request *request, const char *path)
 {
-    const char *const command[] = {"lunfs", "holders", "--json", "--", path};
-    CLEANUP_PATHS struct paths words = {.count = 0};
+    CLEANUP_CLI_REQUEST struct cli_request call = {.name = "lunfs holders"};
     CLEANUP_CHILD struct child child = {0};
-    size_t length = 0;
     TEXT(why, PATH_MAX);
-    for (size_t i = 0; i < sizeof(command) / sizeof(command[0]); i++)
-        paths_add(&words, command[i]);
-    if (web_child_run(&child, request, &words, WEB_QUERY_S * 1000, &why) && child.status != 0)
+    cli_request_add(&call, "json", NULL);
+    cli_request_add(&call, NULL, path);
+    if (web_child_run(&child, request, &call, &why) && child.status != 0)
         web_child_add_failure(&child, &why);
-    CLEANUP_FREE char *output = why.length == 0 ? web_child_output(&child, &length) : NULL;
     CLEANUP_JSON struct json_object *holders =
-        output != NULL ? members_parse(output, length, WEB_BODY_DEPTH, &why) : NULL;
+        why.length == 0 ? web_child_result(&child, WEB_OUTPUT_BYTES) : NULL;
     if (!json_object_is_type(holders, json_type_array))
         return request_refuse(request, 503, "cannot tell whether %s is in use: %s", path,
                               why.bytes);

@@ -26,11 +26,11 @@ enum {
 };
 
 // The output, which the caller frees. On NULL it has refused the request.
-static char *run(struct request *request, const struct paths *words, size_t *length)
+static char *run(struct request *request, const struct cli_request *call, size_t *length)
 {
     CLEANUP_CHILD struct child child = {0};
     TEXT(why, PATH_MAX);
-    if (!web_child_run(&child, request, words, WEB_QUERY_S * 1000, &why)) {
+    if (!web_child_run(&child, request, call, &why)) {
         request_refuse_why(request, child.pid != 0 ? 504 : 500, &why);
         return NULL;
     }
@@ -50,13 +50,13 @@ static bool has_hung_up(const struct request *request)
     return poll(&(struct pollfd){request->channel, POLLRDHUP, 0}, 1, 0) > 0;
 }
 
-static char *run_or_share(struct request *request, const struct paths *words, size_t *length)
+static char *run_or_share(struct request *request, const struct cli_request *call, size_t *length)
 {
     struct query_cache cache;
-    char *output = query_cache_open(&cache, words, request->match.route, length);
+    char *output = query_cache_open(&cache, call, request->match.route, length);
     // Callers that gave up behind a hanging command must not each run it again.
     if (output == NULL && !has_hung_up(request)) {
-        output = run(request, words, length);
+        output = run(request, call, length);
         if (output != NULL)
             query_cache_store(&cache, output, *length);
     }
@@ -64,32 +64,30 @@ static char *run_or_share(struct request *request, const struct paths *words, si
     return output;
 }
 
-static void reply_with_output(struct request *request, const char *type, const char *last_word)
+static void reply_with_output(struct request *request, const char *type, const char *last_operand)
 {
-    struct arguments arguments = {.content = NULL};
+    ARGUMENTS(arguments);
     size_t length;
-    if (arguments_build(request, NULL, &arguments)) {
-        if (last_word != NULL)
-            paths_add(&arguments.words, last_word);
-        CLEANUP_FREE char *output = run_or_share(request, &arguments.words, &length);
-        if (output != NULL)
-            request_reply_bytes(request, type, output, length);
-    }
-    paths_deinit(&arguments.words);
+    if (!arguments_build(request, NULL, &arguments))
+        return;
+    if (last_operand != NULL)
+        cli_request_add(&arguments.call, NULL, last_operand);
+    CLEANUP_FREE char *output = run_or_share(request, &arguments.call, &length);
+    if (output != NULL)
+        request_reply_bytes(request, type, output, length);
 }
 
 // The newest events of the cluster may all be of other VMs, so "last" is applied afterwards.
 static void reply_filtered(struct request *request)
 {
-    struct arguments arguments = {.content = NULL};
+    ARGUMENTS(arguments);
     size_t length;
     struct json_object *last = json_object_get(json_object_object_get(request->values, "last"));
     json_object_object_del(request->values, "last");
     CLEANUP_FREE char *output = arguments_build(request, NULL, &arguments)
-                                    ? run_or_share(request, &arguments.words, &length)
+                                    ? run_or_share(request, &arguments.call, &length)
                                     : NULL;
     json_object_object_add(request->values, "last", last);
-    paths_deinit(&arguments.words);
     struct json_object *reply =
         output != NULL ? members_parse(output, length, REPLY_DEPTH, NULL) : NULL;
     if (reply != NULL) {
@@ -116,17 +114,14 @@ void handle_screenshot(struct request *request)
 // One program that fails must not cost the metrics of the other.
 void handle_metrics(struct request *request)
 {
-    static const char *const programs[] = {"lunfs", "lunvm"};
+    static const struct cli_request calls[] = {{.name = "lunfs metrics"},
+                                               {.name = "lunvm metrics"}};
     struct child children[2] = {{0}};
     CLEANUP_FREE char *all = NULL;
     size_t all_length = 0;
     TEXT(why, PATH_MAX);
-    for (size_t i = 0; i < 2; i++) {
-        CLEANUP_PATHS struct paths words = {.count = 0};
-        paths_add(&words, programs[i]);
-        paths_add(&words, "metrics");
-        web_child_start(&children[i], request, &words, -1, -1);
-    }
+    for (size_t i = 0; i < 2; i++)
+        web_child_start(&children[i], request, &calls[i], -1, -1, &why);
     for (size_t i = 0; i < 2; i++) {
         size_t length = 0;
         bool has_ended = child_wait(&children[i], METRICS_MS / 2);
@@ -136,7 +131,7 @@ void handle_metrics(struct request *request)
             memcpy(all + all_length, output, length);
             all_length += length;
         } else {
-            text_add(&why, "%s`%s metrics`: ", why.length > 0 ? "; " : "", programs[i]);
+            text_add(&why, "%s`%s`: ", why.length > 0 ? "; " : "", calls[i].name);
             if (has_ended)
                 web_child_add_failure(&children[i], &why);
             else

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/mount_type.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
@@ -102,15 +103,16 @@ static void stop_following(struct stream *stream)
 
 static void follow(struct stream *stream)
 {
-    static const char *const command[] = {"lunfs", "events", "--follow", "--json", "--last=0"};
-    CLEANUP_PATHS struct paths words = {.count = 0};
+    CLEANUP_CLI_REQUEST struct cli_request call = {.name = "lunfs events"};
+    TEXT(ignored, 1); // it is tried again
     int ends[2];
     if (stream->events >= 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return;
-    for (size_t i = 0; i < sizeof(command) / sizeof(command[0]); i++)
-        paths_add(&words, command[i]);
+    cli_request_add(&call, "follow", NULL);
+    cli_request_add(&call, "json", NULL);
+    cli_request_add(&call, "last", "0");
     stream->events = ends[0];
-    if (!web_child_start(&stream->follower, stream->request, &words, ends[1], -1))
+    if (!web_child_start(&stream->follower, stream->request, &call, ends[1], -1, &ignored))
         stop_following(stream);
     close(ends[1]);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/task_search.h"
@@ -65,11 +66,12 @@ static struct json_object *describe(const struct request *request, const char *i
     return task;
 }
 
-static bool start(struct request *request, const char *id, struct arguments *arguments)
+static bool start(struct request *request, const char *id)
 {
+    ARGUMENTS(arguments);
     char input[TASK_PATH_BYTES];
     task_path(id, ".input", input);
-    if (!arguments_build(request, input, arguments))
+    if (!arguments_build(request, input, &arguments))
         return false;
     CLEANUP_JSON struct json_object *task = describe(request, id);
     int lock = task_admit(id, task);
@@ -78,26 +80,23 @@ static bool start(struct request *request, const char *id, struct arguments *arg
                               WEB_TASKS_RUNNING);
     if (lock < 0)
         return request_refuse_errno(request, STATE_TASKS, errno);
-    if (arguments->content != NULL &&
-        !state_write(AT_FDCWD, input, arguments->content, strlen(arguments->content))) {
+    if (arguments.content != NULL &&
+        !state_write(AT_FDCWD, input, arguments.content, strlen(arguments.content))) {
         request_refuse_errno(request, STATE_TASKS, errno);
         close(lock);
         return false;
     }
-    return task_launch(request, id, task, &arguments->words, lock) ||
+    return task_launch(request, id, task, &arguments.call, lock) ||
            request_refuse(request, 503, "cannot start the task: %s", strerror(errno));
 }
 
 void handle_task(struct request *request)
 {
-    struct arguments arguments = {.content = NULL};
     char id[ID_LENGTH + 1];
     unsigned wait_s;
     TEXT(location, 64);
     task_make_id(id);
-    bool is_started = read_wait(request, &wait_s) && start(request, id, &arguments);
-    paths_deinit(&arguments.words);
-    if (!is_started)
+    if (!read_wait(request, &wait_s) || !start(request, id))
         return;
     task_wait(id, wait_s);
     struct json_object *task = task_read(id), *head = json_object_new_object();

@@ -36,6 +36,7 @@ static struct xml *load(const struct world *world, const char *path)
     TEXT(why, WHY_BYTES);
     FILE *file = fopen(path, "re");
     CHECK(file != NULL && getdelim(&text, &capacity, '\0', file) > 0 && fclose(file) == 0);
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see CLEANUP_FREE
     struct xml *root = xml_parse(text, &why);
     if (root == NULL)
         world_fail(world, "%s: %s", path, why.bytes);

@@ -216,7 +216,7 @@ void world_create(struct world *world, int tolerance)
     for (int host = 0; host < world->host_count; host++)
         add_host(world, host, are_equal ? pool : POOL_MIN + world_below(world, POOL_RANGE));
     paths_add(&volumes, VOLUME);
-    resources_enable(&world->cib, &volumes);
+    resources_enable(&world->cib, &volumes, 0);
     while (world->vm_count < WORLD_VMS)
         add_vm(world, homes, used, tolerance);
     ha_plan_renew(&world->cib);

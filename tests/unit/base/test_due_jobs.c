@@ -12,54 +12,7 @@
 #include "base/jobs/due_jobs.h"
 #include "base/text.h"
 
-enum { HOUR_S = 3600, RETRY_S = 60, NOON = 500000 * HOUR_S, PATIENCE_MS = 20000, JOBS = 26 };
-
-// --- when a job is due ---------------------------------------------------------------------------
-
-static void an_interval_counts_from_the_last_attempt(void **state)
-{
-    struct job_times times = {.interval_s = HOUR_S, .retry_s = RETRY_S};
-    (void)state;
-    assert_true(job_is_due_after_interval(&times, NOON));
-    times.attempt = NOON;
-    assert_false(job_is_due_after_interval(&times, NOON + HOUR_S - 6));
-    assert_true(job_is_due_after_interval(&times, NOON + HOUR_S - 5));
-    assert_false(job_is_due_after_interval(&times, NOON - RETRY_S));
-    assert_true(job_is_due_after_interval(&times, NOON - RETRY_S - 1));
-    times.has_failed = true;
-    assert_false(job_is_due_after_interval(&times, NOON + RETRY_S - 6));
-    assert_true(job_is_due_after_interval(&times, NOON + RETRY_S));
-    times.interval_s = RETRY_S / 2;
-    assert_true(job_is_due_after_interval(&times, NOON + RETRY_S / 2));
-}
-
-static void each_period_gets_one_success(void **state)
-{
-    struct job_times times = {.interval_s = HOUR_S, .retry_s = RETRY_S, .added = NOON + 1};
-    (void)state;
-    assert_false(job_is_due_in_period(&times, NOON));
-    assert_true(job_is_due_in_period(&times, NOON + 1));
-    times.success = times.attempt = NOON + HOUR_S - 2;
-    assert_int_equal(job_next_period(&times), NOON + HOUR_S);
-    assert_false(job_is_due_in_period(&times, NOON + HOUR_S - 1));
-    assert_true(job_is_due_in_period(&times, NOON + HOUR_S));
-    assert_false(job_is_ahead(&times, NOON - RETRY_S));
-    assert_true(job_is_ahead(&times, NOON - RETRY_S - 1));
-    assert_true(job_is_due_in_period(&times, NOON - RETRY_S - 1));
-}
-
-static void a_failure_waits_but_not_beyond_its_period(void **state)
-{
-    struct job_times times = {
-        .interval_s = HOUR_S, .retry_s = RETRY_S, .attempt = NOON, .has_failed = true};
-    (void)state;
-    assert_false(job_is_due_in_period(&times, NOON + RETRY_S - 1));
-    assert_true(job_is_due_in_period(&times, NOON + RETRY_S));
-    times.attempt = NOON - 1;
-    assert_true(job_is_due_in_period(&times, NOON));
-}
-
-// --- running -------------------------------------------------------------------------------------
+enum { RETRY_S = 60, PATIENCE_MS = 20000, JOBS = 26 };
 
 // A job's name is a letter. "f" fails, and "w" waits until "z" has run.
 static struct {
@@ -155,9 +108,6 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_interval_counts_from_the_last_attempt),
-        cmocka_unit_test(each_period_gets_one_success),
-        cmocka_unit_test(a_failure_waits_but_not_beyond_its_period),
         TEST(a_job_that_stays_due_runs_once),
         TEST(a_failed_list_is_run_as_far_as_it_goes),
         TEST(the_limit_is_kept),

@@ -10,7 +10,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/alerts/ledger.h"
-#include "hypervisor/manage/alerts/survey.h"
+#include "hypervisor/manage/alerts/state/survey.h"
 
 #define HOLDS                                                                                      \
     "{'conditions': [{'message': 'full', 'level': 'error', 'for_s': 60, 'source': 'v'}],"          \

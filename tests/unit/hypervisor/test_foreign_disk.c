@@ -19,6 +19,7 @@
 #include "fs/export/export_device.h"
 #include "fs/export/export_foreign.h"
 #include "fs/export/queue/export_queue.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/storage/mirror.h"
 #include "vhd/edit/create.h"
 #include "vhd/host/file_posix.h"
@@ -112,9 +113,9 @@ static void guest_writes(void)
     fill(offset, length, is_zero ? 0 : 1 + (int)random_below(&world.random, 255));
 }
 
-static bool meddle(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
+static bool meddle(void *context)
 {
-    (void)progress, (void)done_bytes, (void)total_bytes;
+    (void)context;
     if (random_one_in(&world.random, 2))
         guest_writes();
     return !random_one_in(&world.random, 25);
@@ -134,12 +135,12 @@ static void verify_target(void)
     free(found);
 }
 
-static struct mirror mirror_to(const char *ending, struct vhd_progress *progress, struct text *why)
+static struct mirror mirror_to(const char *ending, struct copier *copier, struct text *why)
 {
     snprintf(world.target, sizeof(world.target), "%s/target.%s", world.directory, ending);
     return (struct mirror){.source = world.source,
                            .target = world.target,
-                           .progress = progress,
+                           .copier = copier,
                            .why = why,
                            .is_foreign = true,
                            .changes = world.changes};
@@ -148,7 +149,7 @@ static struct mirror mirror_to(const char *ending, struct vhd_progress *progress
 static void move_in(const char *from, const char *to)
 {
     TEXT(why, 2000);
-    struct vhd_progress meddling = {meddle};
+    struct copier meddling = {.continues = meddle};
     struct mirror mirror = mirror_to(to, &meddling, &why);
     make_source(from);
     for (unsigned round = 0; round < ROUNDS; round++) {
@@ -161,7 +162,7 @@ static void move_in(const char *from, const char *to)
         if (!mirror_catch_up(&mirror))
             assert_non_null(strstr(why.bytes, strerror(ECANCELED)));
     }
-    mirror.progress = NULL;
+    mirror.copier = NULL;
     assert_true(mirror_catch_up(&mirror));
     assert_true(mirror_catch_up(&mirror));
     assert_int_equal(mirror.copied_bytes, 0);
@@ -183,17 +184,15 @@ static void target_has_all_that_was_written(void **state)
     }
 }
 
-static bool stop_near_the_end(struct vhd_progress *progress, uint64_t done_bytes,
-                              uint64_t total_bytes)
+static bool stop_near_the_end(void *copier)
 {
-    (void)progress;
-    return total_bytes - done_bytes > 2 << 20;
+    return DISK_BYTES - ((struct copier *)copier)->copied_bytes > 2 << 20;
 }
 
 static void round_that_goes_on_misses_nothing_before_its_mark(void **state)
 {
     TEXT(why, 2000);
-    struct vhd_progress stopping = {stop_near_the_end};
+    struct copier stopping = {.continues = stop_near_the_end, .context = &stopping};
     struct mirror mirror = mirror_to("raw", &stopping, &why);
     (void)state;
     make_source("raw");
@@ -201,7 +200,7 @@ static void round_that_goes_on_misses_nothing_before_its_mark(void **state)
     assert_false(mirror_catch_up(&mirror));
     fill(0, 512, 2);
     stop_serving();
-    mirror.progress = NULL;
+    mirror.copier = NULL;
     assert_true(mirror_complete(&mirror));
     assert_int_equal(mirror.copied_bytes, CHANGE_MAP_CHUNK_BYTES_MIN);
     verify_target();

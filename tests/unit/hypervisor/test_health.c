@@ -209,6 +209,8 @@ static void test_backups(void **state)
     expect_of_job(
         FAILED "\nvm-backup-failed (backup jobs): the last backup of /vm/a by the job j has failed",
         "'error': 'x'", "'error': 'x'");
+    expect_of_job("retention-held (backup jobs): old backups of the job j are not deleted",
+                  "'state': 'ok', 'retention_hold': 'x'", "'last_success': 999999");
     expect_of_job("", "'enabled': false, 'error': 'x'", "'error': 'x'");
 }
 
@@ -303,12 +305,13 @@ static uint64_t lifetime_of(const struct part *part, enum condition_level level,
 
 static void test_only_good_news_is_kept(void **state)
 {
-    const struct part plain = {.rest_factor = 0}, walk = {.rest_factor = 200, .is_extra = true};
+    const struct part plain = {.rest_factor = 0}, walk = {.rest_factor = 200, .is_search = true};
     (void)state;
     assert_int_equal(lifetime_of(&plain, LEVEL_OF_KIND, 0), 0);
     assert_int_equal(lifetime_of(&plain, LEVEL_OF_KIND, 3000), 60000);
     assert_int_equal(lifetime_of(&plain, LEVEL_WARNING, 3000), 3000);
     assert_int_equal(lifetime_of(&walk, LEVEL_OF_KIND, 3000), 2000000);
+    assert_int_equal(lifetime_of(&walk, LEVEL_OF_KIND, 0), 0);
     assert_int_equal(lifetime_of(&walk, LEVEL_NOTE, 3000), 3000);
     assert_int_equal(lifetime_of(&walk, LEVEL_WARNING, 3000), 3000);
 }
@@ -330,6 +333,22 @@ static void test_a_stale_result_is_not_healthy(void **state)
     expect_of_age("unknown", HEALTH_STALE_MS + 1);
 }
 
+static void test_an_earlier_search_gives_no_advice(void **state)
+{
+    const struct part search = {.subject = "it", .is_search = true};
+    CLEANUP_JSON struct json_object *result = report_new();
+    CLEANUP_JSON struct json_object *early = report_new();
+    CLEANUP_JSON struct json_object *late = report_new();
+    (void)state;
+    report_add(result, &(struct condition){.kind = KIND_SETUP, .remedy = "--force"}, "m");
+    part_deliver(&search, result, HEALTH_SEARCH_STALE_MS, false, "n1", early);
+    assert_true(condition_is(json_element(early, "conditions", 0), KIND_SETUP));
+    assert_null(strstr(json_text(json_element(early, "conditions", 0), "remedy"), "--force"));
+    part_deliver(&search, result, HEALTH_SEARCH_STALE_MS + 1, false, "n1", late);
+    health_conclude(late);
+    assert_string_equal(json_text(late, "state"), "unknown");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -345,6 +364,7 @@ int main(void)
         cmocka_unit_test(test_a_condition_follows_the_id),
         cmocka_unit_test(test_only_good_news_is_kept),
         cmocka_unit_test(test_a_stale_result_is_not_healthy),
+        cmocka_unit_test(test_an_earlier_search_gives_no_advice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -108,7 +108,7 @@ static int set_up(void **state)
     *keeper = (struct keeper){.vm = &world->vm,
                               .base = event_base_new(),
                               .life = {&world->engine, .own = world},
-                              .state = KEEPER_RUNS};
+                              .shell.core = {PHASE_LIVE, .guest = GUEST_RUNNING}};
     text_init(&path, path.bytes, path.capacity);
     text_add(&path, "%s/control", world->directory);
     const struct control_socket_config config = {.base = keeper->base, .path = path.bytes};
@@ -134,13 +134,12 @@ static int tear_down(void **state)
     return 0;
 }
 
-static int wish(struct world *world,
-                int (*handler)(struct keeper *, struct json_object *, const char **),
-                const char *arguments, const char **why)
+static int wish(struct world *world, const char *command, const char *arguments, const char **why)
 {
     struct json_object *json = json_tokener_parse(arguments);
     assert_non_null(json);
-    int result = handler(&world->keeper, json, why);
+    const struct qmp_request request = {.command = command, .arguments = json};
+    int result = keeper_command(&world->keeper, &request, NULL, why);
     json_object_put(json);
     return result;
 }
@@ -149,7 +148,7 @@ static int add_disk(struct world *world, const char *drive, const char **why)
 {
     TEXT(arguments, 200);
     text_add(&arguments, "{\"driver\": \"virtio-blk-pci\", \"drive\": \"%s\"}", drive);
-    return wish(world, keeper_device_add, arguments.bytes, why);
+    return wish(world, "device_add", arguments.bytes, why);
 }
 
 static void expect_order(struct world *world, enum order what, unsigned slot)
@@ -230,12 +229,11 @@ static void disk_goes_when_the_guest_lets_go(void **state)
 {
     struct world *world = *state;
     const char *why;
-    assert_int_equal(wish(world, keeper_device_del, "{\"id\": \"disk7.raw\"}", &why),
-                     -CODE_NO_DEVICE);
+    assert_int_equal(wish(world, "device_del", "{\"id\": \"disk7.raw\"}", &why), -CODE_NO_DEVICE);
     world->keeper.guest_patience_s = 1000;
     keeper_devices_hear(&world->keeper, REPORT_LEFT, FIRST); // which nobody has asked for
     keeper_devices_hear(&world->keeper, REPORT_LEFT, UINT8_MAX);
-    assert_true(wish(world, keeper_device_del, "{\"id\": \"disk0.raw\"}", &why) > 0);
+    assert_true(wish(world, "device_del", "{\"id\": \"disk0.raw\"}", &why) > 0);
     expect_order(world, ORDER_EJECT, FIRST);
     assert_int_equal(count_disks(world), 1);
     keeper_devices_hear(&world->keeper, REPORT_LEFT, FIRST);
@@ -251,14 +249,13 @@ static void silent_guest_keeps_its_disk(void **state)
 {
     struct world *world = *state;
     const char *why;
-    assert_true(wish(world, keeper_device_del, "{\"id\": \"disk0.raw\"}", &why) > 0);
+    assert_true(wish(world, "device_del", "{\"id\": \"disk0.raw\"}", &why) > 0);
     expect_order(world, ORDER_EJECT, FIRST);
     event_base_loop(world->keeper.base, EVLOOP_ONCE); // its patience is over at once
     expect_order(world, ORDER_KEEP, FIRST);
     assert_int_equal(world->keeper.change.slot, 0);
     assert_int_equal(count_disks(world), 1);
-    assert_true(wish(world, keeper_device_del, "{\"id\": \"disk0.raw\", \"force\": true}", &why) >
-                0);
+    assert_true(wish(world, "device_del", "{\"id\": \"disk0.raw\", \"force\": true}", &why) > 0);
     expect_order(world, ORDER_PULL, FIRST);
 }
 
@@ -274,7 +271,7 @@ static void leave_pending(struct world *world)
     const char *why;
     world->engine.ejects_for_good = true;
     world->keeper.lock.daemons = mount_health_stamp();
-    assert_true(wish(world, keeper_device_del, "{\"id\": \"disk0.raw\"}", &why) > 0);
+    assert_true(wish(world, "device_del", "{\"id\": \"disk0.raw\"}", &why) > 0);
     expect_order(world, ORDER_EJECT, FIRST);
     event_base_loop(world->keeper.base, EVLOOP_ONCE);
     assert_int_equal(world->order.what, 0);
@@ -332,13 +329,11 @@ static void what_an_engine_cannot_do_is_refused(void **state)
     struct world *world = *state;
     const char *why;
     world->engine.abilities = 0;
-    assert_int_equal(
-        wish(world, keeper_device_del, "{\"id\": \"disk0.raw\", \"force\": true}", &why),
-        -CODE_UNSUPPORTED);
+    assert_int_equal(wish(world, "device_del", "{\"id\": \"disk0.raw\", \"force\": true}", &why),
+                     -CODE_UNSUPPORTED);
     assert_non_null(strstr(why, "the engine test cannot detach"));
-    world->keeper.state = KEEPER_PAUSED;
-    assert_int_equal(wish(world, keeper_device_del, "{\"id\": \"disk0.raw\"}", &why),
-                     -CODE_VM_PAUSED);
+    world->keeper.shell.core.guest = GUEST_PAUSED;
+    assert_int_equal(wish(world, "device_del", "{\"id\": \"disk0.raw\"}", &why), -CODE_VM_PAUSED);
     assert_null(strstr(why, "--force"));
     assert_int_equal(world->order.what, 0);
     assert_int_equal(count_disks(world), 1);
@@ -355,7 +350,7 @@ static void end_of_a_life_ends_it(void **state)
     keeper_devices_begin(&world->keeper);
     assert_int_equal(world->vm.machine.disk_count, 2);
     world->keeper.guest_patience_s = 1000;
-    assert_true(wish(world, keeper_device_del, "{\"id\": \"disk0.raw\"}", &why) > 0);
+    assert_true(wish(world, "device_del", "{\"id\": \"disk0.raw\"}", &why) > 0);
     keeper_devices_end(&world->keeper);
     assert_int_equal(count_disks(world), 1);
     // What is left moves up.

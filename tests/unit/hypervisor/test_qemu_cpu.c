@@ -167,6 +167,7 @@ static struct cpu_features ask_qemu(const char *option)
         CLEANUP_JSON struct json_object *answer = json_tokener_parse(line);
         add_words(&asked, json_object_object_get(answer, "return"));
     }
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see CLEANUP_FREE
     pclose(qemu);
     return asked;
 }

@@ -77,12 +77,28 @@ await testCase("a damaged backup is salvaged with warnings and deleted, and a jo
     assert.match(warnings.join(), /disk0.raw has lost/);
     assert.match((await admin.send("DELETE", `${route}?wait=60`)).json.error, /1 later backup depends/);
     await admin.expect(200, "DELETE", `${route}?wait=60&with_increments`);
-    assert.deepEqual(await backups("db"), [newest]);
+    const marks = async () => (await backups("db")).map((backup: Json) => backup.deleted);
+    assert.deepEqual(await marks(), [true, true, false]);
+    await admin.run("POST", `${route}/undelete`);
+    assert.deepEqual(await marks(), [false, false, false]);
+    await admin.expect(200, "DELETE", `${route}?wait=60&with_increments`);
 
     await admin.run("PATCH", "/backup-jobs/daily", { keep: 1 });
     assert.equal((await backups("mail")).length, 3);
     await admin.run("POST", "/backup-jobs/daily/prune");
+    assert.equal((await backups("mail")).length, 3, "the former retention still applies");
+    await on("n2", "lunvm", "backup-job", "prune", "daily", "--now");
     assert.equal((await backups("mail")).length, 1);
+    assert.deepEqual((await backups("db")).map((backup: Json) => backup.id), [newest.id]);
+});
+
+await testCase("a job backs up one of its VMs", async () => {
+    const [before] = await admin.get("/backup-jobs");
+    const newest = async () => JSON.parse(await on("n2", "lunvm", "catalog", "show", "vault", "mail", "--json")).at(-1).id;
+    const earlier = await newest();
+    await admin.run("POST", "/backup-jobs/daily/run", { vm: "mail" });
+    assert.notEqual(await newest(), earlier);
+    assert.equal((await admin.get("/backup-jobs"))[0].last_success, before.last_success);
 });
 
 await testCase("the backups outlast their job until they are deleted", async () => {
@@ -90,7 +106,9 @@ await testCase("the backups outlast their job until they are deleted", async () 
     await admin.run("DELETE", "/backup-jobs/daily");
     const [first, second] = await series();
     await admin.run("DELETE", `/places/vault/catalog/${first.id}`);
-    assert.deepEqual(await series(), [second]);
+    assert.deepEqual((await series()).map((row: Json) => row.deleted_count), [first.count, 0]);
+    await admin.run("POST", `/places/vault/catalog/${first.id}/undelete`);
+    assert.deepEqual(await series(), [first, second]);
 });
 
 await testCase("snapshot schedules are set, listed and removed", async () => {

@@ -72,7 +72,7 @@ export async function testFiling(admin: Client): Promise<void> {
         await admin.fails(/character 8 of the text/, "POST", "/vms/filed/paste", { text: "hunter2ß" });
         await admin.fails(/16384 characters/, "POST", "/vms/filed/paste", { text: "hunter2".repeat(3000) });
         const { id } = (await admin.expect(202, "POST", "/vms/filed/paste", { text: "hunter2".repeat(1000) })).json;
-        const command = await waitFor("the command", () => on("n1", "pgrep", "--list-full", "--full", "^lunvm sendkey"));
+        const command = await waitFor("the command", () => on("n1", "pgrep", "--list-full", "--exact", "lunvm sendkey"));
         await admin.expect(202, "POST", `/tasks/${id}/cancel`);
         assert.equal((await admin.get(`/tasks/${id}?wait=30`)).state, "cancelled");
         const traces = [command, await admin.get("/tasks"), await admin.get("/events"), readFileSync(`${runDir}/n1/log/web`, "utf8")];

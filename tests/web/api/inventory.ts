@@ -63,7 +63,7 @@ export async function testInventory(): Promise<void> {
     });
 
     await testCase("the inventory recovers from the death of its processes", async () => {
-        const watcher = async () => (await on("n1", "ps", "-eo", "ppid=,args=")).split("\n").find((line) => line.endsWith("/lunvm watch"));
+        const watcher = async () => (await on("n1", "ps", "-eo", "ppid=,comm=", "--sort=pid")).split("\n").find((line) => line.endsWith(" lunvm watch"));
         const before = await watcher();
         await on("n1", "kill", "-KILL", String(parseInt(before!)));
         await lunvm("create", "inv13", "--disk=1M");

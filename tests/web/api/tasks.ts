@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tasks: progress, cancellation, a restart of the service, and what the stream and the events say of them.
 import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, pool } from "./lib/client.ts";
-import { OPERATOR, shell, volume } from "./lib/cluster.ts";
+import { on, OPERATOR, runDir, shell, volume } from "./lib/cluster.ts";
 import { type Json, operations } from "./lib/document.ts";
 import { EventStream } from "./lib/streams.ts";
 
@@ -62,10 +63,43 @@ export async function testTasks(): Promise<void> {
         await operator.run("POST", "/vms/orphan/start");
         const task = (await operator.expect(202, "POST", "/vms/orphan/migrate", { host: "n3", bandwidth: "4M" })).json;
         await waitFor("progress", async () => (await operator.get(`/tasks/${task.id}`)).progress?.done > 0, 30);
-        await shell(`on n1 sh -c 'kill -KILL "$(pgrep --oldest --full "^[^ ]*lunvm migrate")"'`);
+        await shell(`on n1 sh -c 'kill -KILL "$(pgrep --oldest --exact "lunvm migrate")"'`);
         await waitFor("the event", async () => /has migrated to n3/.test((await operator.get("/events?vm=orphan&kind=vm.migrate"))[0]?.message), 60);
         await operator.run("POST", "/vms/orphan/stop", { force: true });
         await admin.run("DELETE", "/vms/orphan");
+    });
+
+    await testCase("lunvm runs only for a supervisor, and after an upgrade", async () => {
+        const folder = `${runDir}/installed`;
+        const runs = () => readFileSync(`${folder}/runs`, "utf8").replace(/^watch\n/gm, "");
+        const refusal = async (client: Client) => {
+            const { error, code, result } = (await client.expect(409, "POST", "/vms/called/pause?wait=30")).json;
+            return { error, code, status: result?.status };
+        };
+        mkdirSync(folder);
+        writeFileSync(`${folder}/runs`, "");
+        writeFileSync(`${folder}/lunvm`, `#!/bin/bash\necho "$1" >> "${folder}/runs"\nexec -a lunvm "${process.env.BUILD}/lunvm" "$@"\n`, { mode: 0o755 });
+        await shell('cp "$BUILD/lunvm-web" "$1"; ln -s "$BUILD/lunfs" "$1"; web_stop n2; PATH=$1:$PATH api_start n2', folder);
+        pool.destroy();
+        try {
+            const client = await Client.login("n2", "admin");
+            await client.createVm("called");
+            const refused = await refusal(client);
+            assert.match(refused.error, /^[^[]*not running[^[]*$/);
+            assert.equal(runs(), "");
+            await client.run("POST", "/vms/called/start");
+            const supervisor = await on("n2", "pgrep", "--oldest", "--full", "^lunvm start .*" + (await client.get("/vms/called")).id);
+            assert.doesNotMatch(await on("n2", "ls", "-l", `/proc/${supervisor}/fd`), /memfd:child|lunvm-web/);
+            await client.run("POST", "/vms/called/stop", { force: true });
+            assert.equal(runs(), "start\n");
+            rmSync(`${folder}/lunvm-web`);
+            assert.deepEqual(await refusal(client), refused);
+            assert.equal(runs(), "start\npause\n");
+            await client.run("DELETE", "/vms/called");
+        } finally {
+            await shell("web_stop n2; api_start n2");
+            pool.destroy();
+        }
     });
 
     await testCase("a task and the session survive a kill and a restart of the service", async () => {

@@ -66,7 +66,11 @@ await browserCase("a backup is verified and restored as a copy, and a damaged on
     await user.see("Damaged", user.row("Full"));
     await user.click("Delete all");
     await user.submit("Delete all");
-    await assert.rejects(backups("mail"));
+    await user.see("2 deleted", user.row("mail"));
+    await user.page.goBack();
+    await user.choose("Undelete", `Actions for backup ${(await backups("mail"))[0].id}`);
+    await user.see("Damaged", user.row("Full"));
+    assert.deepEqual((await backups("mail")).map(({ deleted }) => deleted), [false, false]);
 });
 
 await browserCase("a job that fails says why, and its removal keeps the backups", async (user) => {

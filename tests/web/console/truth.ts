@@ -58,7 +58,7 @@ await browserCase("a warning and a failure outlast a reload until they are dismi
 });
 
 await browserCase("ten windows share one stream, also after its window is closed", async (user) => {
-    const followers = async () => (await shell("on", "n1", "ps", "-eo", "args")).split("\n").filter((line) => line.endsWith("--last=0")).length;
+    const followers = async () => (await shell("on", "n1", "ps", "-eo", "args")).split("\n").filter((line) => line.includes(" --last=0")).length;
     const windows = [user];
     while (windows.length < 10) windows.push(await openWindow(user, "vms"));
     await user.open("vms");

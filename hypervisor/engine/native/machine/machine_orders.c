@@ -112,7 +112,7 @@ void machine_set_paused(struct machine *machine, bool is_paused)
         vcpus_pause(&machine->vcpus);
     else
         vcpus_resume(&machine->vcpus);
-    machine_report(machine, is_paused ? REPORT_PAUSED : REPORT_RUNS, 0, 0);
+    machine_report(machine, is_paused ? REPORT_PAUSED : REPORT_RUNS, 0, machine->order_number);
 }
 
 static void change_memory(struct machine *machine, const struct message *order)
@@ -163,6 +163,7 @@ void machine_follow_order(struct machine *machine)
         break;
     case ORDER_PAUSE:
     case ORDER_RESUME:
+        machine->order_number = order.number;
         machine_set_paused(machine, order.what == ORDER_PAUSE);
         machine_epochs_hurry(machine);
         break;

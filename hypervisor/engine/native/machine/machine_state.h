@@ -59,7 +59,8 @@ struct machine {
     bool expects_loss;
     uint8_t told_ports[VIRTIO_CONSOLE_PORTS_MAX]; // 1 + the last REPORT_PORT of each, or 0
     struct vcpus vcpus;
-    bool is_paused; // by its keeper
+    bool is_paused;        // by its keeper
+    uint64_t order_number; // of the latest pause or resume
     struct machine_move move;
     struct harvest harvest;
     struct machine_epochs epochs;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "base/cli/value.h"
 #include "base/text.h"
@@ -163,11 +164,6 @@ bool source_is_false(const char *value)
 
 #define CLEAN(string) charset_clean((string), sizeof(string), "")
 
-static uint32_t at_most(uint32_t number, uint32_t max)
-{
-    return number < max ? number : max;
-}
-
 // Stable, so that disks of the same rank stay in the order of the file.
 static void sort_disks(struct source_vm *vm)
 {
@@ -182,17 +178,17 @@ static void sort_disks(struct source_vm *vm)
 
 void source_vm_normalize(struct source_vm *vm)
 {
-    vm->disk_count = at_most(vm->disk_count, SOURCE_DISKS_MAX);
-    vm->nic_count = at_most(vm->nic_count, SOURCE_NICS_MAX);
-    vm->cdrom_count = at_most(vm->cdrom_count, SOURCE_CDROMS_MAX);
-    vm->omission_count = at_most(vm->omission_count, SOURCE_OMISSIONS_MAX);
-    vm->vcpu_count = at_most(vm->vcpu_count, SOURCE_VCPUS_MAX);
-    vm->cores = at_most(vm->cores, SOURCE_VCPUS_MAX);
-    vm->threads = at_most(vm->threads, SOURCE_VCPUS_MAX);
-    vm->firmware = at_most(vm->firmware, SOURCE_SECURE_BOOT);
+    vm->disk_count = MIN(vm->disk_count, SOURCE_DISKS_MAX);
+    vm->nic_count = MIN(vm->nic_count, SOURCE_NICS_MAX);
+    vm->cdrom_count = MIN(vm->cdrom_count, SOURCE_CDROMS_MAX);
+    vm->omission_count = MIN(vm->omission_count, SOURCE_OMISSIONS_MAX);
+    vm->vcpu_count = MIN(vm->vcpu_count, SOURCE_VCPUS_MAX);
+    vm->cores = MIN(vm->cores, SOURCE_VCPUS_MAX);
+    vm->threads = MIN(vm->threads, SOURCE_VCPUS_MAX);
+    vm->firmware = MIN(vm->firmware, SOURCE_SECURE_BOOT);
     if (vm->memory_bytes > SOURCE_MEMORY_BYTES_MAX)
         vm->memory_bytes = SOURCE_MEMORY_BYTES_MAX;
-    vm->member_count = at_most(vm->member_count, SOURCE_MEMBERS_MAX);
+    vm->member_count = MIN(vm->member_count, SOURCE_MEMBERS_MAX);
     for (uint32_t i = 0; i < vm->member_count; i++) {
         CLEAN(vm->members[i].name);
         CLEAN(vm->members[i].id);

@@ -11,7 +11,7 @@
 #include "fs/check/flipped_bit.h"
 #include "fs/format/format.h"
 
-static const uint8_t format_id[16] = "some volume's id";
+[[gnu::nonstring]] static const uint8_t format_id[16] = "some volume's id";
 
 static void make_block(uint8_t *block)
 {

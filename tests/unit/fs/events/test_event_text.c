@@ -10,9 +10,9 @@
 #include <cmocka.h>
 
 #include "base/cli/cli.h"
+#include "base/cli/event_time.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
-#include "fs/tool/events/event_time.h"
 
 static const struct cli_option options[] = {
     {.name = "memory"}, {.name = "text"}, {.name = "json"}, {.name = "apply"}};

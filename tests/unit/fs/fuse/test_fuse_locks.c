@@ -41,6 +41,27 @@ static void test_locks(void **state)
     assert_int_equal(fake_locks_held(&world.locks), 0);
 }
 
+// The kernel sends RELEASE in the background, so the question can overtake it.
+static void ask_after_close(void)
+{
+    int asker = open("lun", O_RDWR);
+    for (int i = 0; i < 200; i++) {
+        int holder = open("lun", O_RDWR);
+        struct flock found = {.l_type = F_WRLCK};
+        EXPECT(lock_range(holder, F_OFD_SETLK, F_WRLCK, 0, 0) == 0 && close(holder) == 0);
+        EXPECT(fcntl(asker, F_OFD_GETLK, &found) == 0 && found.l_type == F_UNLCK);
+    }
+    int holder = open("lun", O_RDWR);
+    EXPECT(lock_range(holder, F_OFD_SETLK, F_WRLCK, 0, 0) == 0 && close(dup(holder)) == 0);
+    EXPECT(lock_range(asker, F_OFD_SETLK, F_WRLCK, 0, 0) != 0 && errno == EAGAIN);
+}
+
+static void test_closed_file_has_no_locks(void **state)
+{
+    (void)state;
+    fuse_world_run(ask_after_close, NULL);
+}
+
 // POSIX: closing any descriptor of the file drops the process's locks on it.
 static void close_drops_posix(void)
 {
@@ -121,6 +142,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         FUSE_TEST(test_locks),
+        FUSE_TEST(test_closed_file_has_no_locks),
         FUSE_TEST(test_close_drops_posix_locks),
         FUSE_TEST(test_wait_is_interrupted),
         FUSE_TEST(test_wait_is_interrupted_in_recovery),

@@ -47,7 +47,8 @@ static unsigned profile_of(const struct atapi *drive)
 
 size_t atapi_inquiry(const struct atapi *drive, const uint8_t *packet, uint8_t *reply)
 {
-    static const uint8_t data[36] = "\x05\x80\x05\x32\x1f\0\0\0LUNVM   DVD-ROM         1.0 ";
+    [[gnu::nonstring]] static const uint8_t data[36] =
+        "\x05\x80\x05\x32\x1f\0\0\0LUNVM   DVD-ROM         1.0 ";
     bool wants_page = (packet[1] & 1) != 0;
     (void)drive;
     if (packet[2] != 0)

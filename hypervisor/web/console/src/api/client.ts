@@ -32,7 +32,7 @@ export function socketAddress(route: string): string {
 const NO_REPLY = "The server does not answer.";
 
 function parse(status: number, text: string): unknown {
-    let body: unknown = null;
+    let body: unknown;
     try {
         body = text === "" ? null : JSON.parse(text);
     } catch {

@@ -35,7 +35,7 @@ export function useQuery<T>(route: string | null, options: QueryOptions = {}): Q
     const { everyMs = 10000, needs, isFresh, follows = "all" } = options;
     const store = useStore();
     const [result, setResult] = useState<Query<T> & { route?: string }>({});
-    const hurry = useRef<() => void>();
+    const hurry = useRef<() => void>(undefined);
     const isSuspended = needs !== undefined && store.isSuspended(needs);
     const isActive = !isSuspended && store.isConnected && !!store.session;
 

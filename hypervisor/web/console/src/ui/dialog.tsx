@@ -20,8 +20,10 @@ export function Dialog({ title, isWide, children }: { title: string; isWide?: bo
     useLayoutEffect(() => {
         const element = isShown ? dialog.current : null;
         element?.showModal();
-        // Never the button that acts: a second Enter must not confirm a deletion.
-        element?.querySelector<HTMLElement>("input, select, textarea, footer button")?.focus();
+        // A second Enter must not confirm a deletion. So never the button that acts, and beside a dangerous one no
+        // checkbox, in which Enter submits the form.
+        const input = element?.querySelector("footer .danger") ? "input:not([type=checkbox])" : "input";
+        element?.querySelector<HTMLElement>(`${input}, select, textarea, footer button`)?.focus();
         return () => element?.close(); // returns the focus to where it was
     }, [isShown]);
     return (
@@ -105,7 +107,7 @@ interface FormProps {
 export function FormDialog({ title, verb, submit, onDone, onChange, note, isDangerous, isWide, children }: FormProps) {
     const store = useStore();
     const form = useRef<HTMLFormElement>(null);
-    const [self] = useState(() => ({ dialog: store.dialog, initial: {} as Values }));
+    const [self] = useState<{ dialog: typeof store.dialog; initial: Values }>({ dialog: store.dialog, initial: {} });
     const [state, setState] = useState<{ isBusy?: boolean; taskId?: Task["id"]; error?: string; failed?: Task }>({});
     const running = state.taskId === undefined ? undefined : store.tasks.get(state.taskId);
     const isOpen = () => store.dialog === self.dialog;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A chart on a page. Its library is loaded when the first one is shown.
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import type { Chart, Line } from "./chart";
 import { Empty } from "./layout";
@@ -14,7 +14,8 @@ interface PlotProps {
 function Canvas({ lines, format, isBytes }: PlotProps) {
     const parent = useRef<HTMLDivElement>(null);
     const [chart, setChart] = useState<Chart>();
-    useEffect(() => {
+    // A layout effect, so that the chart ends with its element and is not resized to nothing first.
+    useLayoutEffect(() => {
         const created = import("./chart").then(
             ({ Chart }) => parent.current && new Chart(parent.current, format, isBytes),
         );

@@ -53,7 +53,7 @@ interface FreshProps<T> {
 
 /** Opens a dialog with a new reply. The page's may be older than the user's own last change, which would be a conflict. */
 export function Fresh<T>({ route, needs, dialog }: FreshProps<T>) {
-    const opened = useRef<VNode>();
+    const opened = useRef<VNode>(undefined);
     const { isConnected } = useStore();
     const { data, error } = useQuery<T>(opened.current ? null : route, { isFresh: true, needs, follows: "nothing" });
     if (error !== undefined || !isConnected) opened.current ??= dialog(undefined);

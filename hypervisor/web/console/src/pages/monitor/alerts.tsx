@@ -78,7 +78,7 @@ function MailFields({ old }: { old?: AlertDestination }) {
 }
 
 function DestinationDialog({ type, old }: { type: AlertDestination["type"]; old?: AlertDestination }) {
-    const added = useRef<string>();
+    const added = useRef<string>(undefined);
     // A request has one secret at most, so the proxy's login follows. If that fails, the destination exists.
     async function submit({ values, changes, task }: Submission) {
         const { destination, proxy_login, ...settings } = old

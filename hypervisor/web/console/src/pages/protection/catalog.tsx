@@ -52,7 +52,11 @@ function RestoreDialog({ route, backup, vm }: { route: string; backup: Backup; v
     );
 }
 
-function Integrity({ problem, verified }: Backup) {
+function Integrity({ problem, verified, deleted, kept_until }: Backup) {
+    if (deleted)
+        return (
+            <Badge tone="warning" text={kept_until ? `Deleted, kept until ${timeOrNever(kept_until)}` : "Deleted"} />
+        );
     if (problem) {
         return (
             <>
@@ -76,7 +80,7 @@ function deletionOf(store: Store, route: string, backup: Backup, all: Backup[]):
             route: dependents > 0 ? `${route}?with_increments` : route,
         },
         <p>
-            The state of {timeOrNever(backup.time)} cannot be restored afterwards.
+            The state of {timeOrNever(backup.time)} is removed after 7 days. Until then you can undelete it.
             {dependents > 0 && ` This also deletes what depends on it: ${count(dependents, "later backup")}.`}
         </p>,
     );
@@ -104,7 +108,9 @@ function SeriesCard({ place, id, series }: { place: string; id: string; series?:
                 },
                 <p>Opening a large backup can take minutes. The events record what you list and download.</p>,
             ),
-            deletionOf(store, route, backup, backups.data ?? []),
+            backup.deleted
+                ? { label: "Undelete", role: "administrator", run: () => store.perform("POST", `${route}/undelete`) }
+                : deletionOf(store, route, backup, backups.data ?? []),
         ];
         return (
             <div class="buttons">
@@ -135,8 +141,8 @@ function SeriesCard({ place, id, series }: { place: string; id: string; series?:
             onDone: () => go("protection", "backups", place),
         },
         <p>
-            The {count(backups.data?.length ?? 0, "backup")} that the job {series?.job} has made of {vm} cannot be
-            restored afterwards.
+            The {count(backups.data?.length ?? 0, "backup")} that the job {series?.job} has made of {vm} will be removed
+            after 7 days. Until then you can undelete each.
         </p>,
     );
     return (
@@ -172,6 +178,7 @@ function seriesColumns(place: string): Column<BackupSeries>[] {
                     </a>{" "}
                     {row.problem && <Badge tone="error" text="Catalog damaged" />}
                     {damaged(row) > 0 && <Badge tone="error" text={`${damaged(row)} damaged`} />}
+                    {!!row.deleted_count && <Badge tone="warning" text={`${row.deleted_count} deleted`} />}
                 </>
             ),
         },

@@ -53,7 +53,7 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
     const { if_revision, conflict } = useRevision(job?.revision, current?.revision);
 
     async function submit({ values, changes, task }: Submission) {
-        const { vms, tags, folders, all, verify, compress, excluded_vms, excluded_disks, ...others } = job
+        const { vms, tags, folders, all, verify, library, compress, excluded_vms, excluded_disks, ...others } = job
             ? changes
             : values;
         const hasChoice = missing.length > 0 || [vms, tags, folders, all].some((value) => value !== undefined);
@@ -61,6 +61,7 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
             ...withNumbers(others, "keep", "keep_daily", "keep_weekly", "keep_monthly", "full_every"),
             ...(job && changes.at === "" && { at: "none" }),
             ...("verify" in changes && { verify }),
+            ...("library" in changes && { library }),
             ...("compress" in changes && { compress }),
             ...((excluded_vms ?? excluded_disks) !== undefined && {
                 exclude_nothing: true,
@@ -134,6 +135,7 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
                 {...setting(job?.full_every, "7")}
             />
             <CheckField name="verify" label="Read each backup back" isChecked={job?.verify ?? true} />
+            <CheckField name="library" label="Include the library of ISO images" isChecked={job?.library} />
             {!isRestic && <CheckField name="compress" label="Compress with zstd" isChecked={job?.compress} />}
             <Group title="Keep older backups">
                 <TextField

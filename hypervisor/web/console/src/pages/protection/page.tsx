@@ -5,6 +5,7 @@ import { keyOf } from "../../api/inventory";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
 import type { BackupJob, BackupJobVm, Vm } from "../../api/types";
+import { Menu } from "../../ui/controls";
 import { Card, Loaded, PageHead, Tabs } from "../../ui/layout";
 import { link } from "../../ui/route";
 import { type Column, Table } from "../../ui/table";
@@ -50,6 +51,19 @@ function CatalogLink({ place, series }: { place: string; series: string }) {
     return useStore().may("viewer") ? <a href={link("protection", "backups", place, series)}>Show backups</a> : null;
 }
 
+function MembershipMenu({ job, directory }: Membership) {
+    const store = useStore();
+    const unless = job.state === "running" && "The job is running";
+    const run = () => store.perform("POST", path`/backup-jobs/${job.name}/run`, { vm: directory });
+    return (
+        <Menu
+            label={`Actions for the job ${job.name}`}
+            isCompact
+            actions={[{ label: "Back up now", role: "administrator", unless, run }]}
+        />
+    );
+}
+
 const BACKUP_COLUMNS: Column<Membership>[] = [
     { title: "Job", cell: ({ job }) => job.name },
     { title: "Schedule", cell: ({ job }) => scheduleOf(job) },
@@ -57,7 +71,12 @@ const BACKUP_COLUMNS: Column<Membership>[] = [
     { title: "State", cell: (row) => <StateCell state={stateOf(row)} detail={row.error} /> },
     {
         title: "",
-        cell: ({ job, series, last_success }) => last_success && <CatalogLink place={job.place} series={series} />,
+        cell: (row) => (
+            <>
+                {row.last_success && <CatalogLink place={row.job.place} series={row.series} />}
+                <MembershipMenu {...row} />
+            </>
+        ),
     },
 ];
 

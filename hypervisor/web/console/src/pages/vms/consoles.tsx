@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The screen and the serial console of a VM. noVNC and xterm.js are loaded when they are first needed.
 import type { ComponentChildren, RefObject } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { socketAddress } from "../../api/client";
 import { useStore } from "../../api/store";
@@ -28,14 +28,15 @@ function useConnection(
     vm: Vm,
     route: string,
     load: () => Promise<{ connect: Connect }>,
-    parent: RefObject<HTMLElement>,
+    parent: RefObject<HTMLElement | null>,
 ) {
     const { isConnected } = useStore();
     const [phase, setPhase] = useState<Phase>("connecting");
     const [attempt, setAttempt] = useState(0);
-    const connection = useRef<Connection>();
+    const connection = useRef<Connection>(undefined);
     const address = socketAddress(routeOf(vm, route));
-    useEffect(() => {
+    // A layout effect, so that the connection ends with its element and not a frame later.
+    useLayoutEffect(() => {
         if (!isConnected) return undefined;
         let isWanted = true;
         const onChange = (isUp: boolean) => {

@@ -8,10 +8,9 @@ import type { Connect } from "./consoles";
 // xterm.js knows nothing of the content security policy. Its style elements need the page's nonce, and the style
 // attributes of true-color text must be set through the CSS object model. Its option documentOverride would be the
 // place for this, but the viewport and the rows ignore it.
-/* eslint-disable @typescript-eslint/no-deprecated -- only the overload for obsolete elements is */
 document.createElement = (name: string) => {
     const element = Document.prototype.createElement.call(document, name);
-    if (name === "style") element.nonce = document.querySelector("script")?.nonce;
+    if (name === "style") element.nonce = document.querySelector("script")?.nonce ?? "";
     if (name === "span") {
         element.setAttribute = (attribute, value) => {
             if (attribute === "style") element.style.cssText = value;
@@ -20,7 +19,6 @@ document.createElement = (name: string) => {
     }
     return element;
 };
-/* eslint-enable @typescript-eslint/no-deprecated */
 
 export const connect: Connect = (parent, address, onChange) => {
     const terminal = new Terminal({

@@ -85,19 +85,39 @@ static bool adopt(struct vm_job *job, const char *volume, const char *id, struct
     return state == VM_JOB_ABANDONED;
 }
 
+// `volume` gets the VM's, and `found` the IDs of the jobs there that declare it.
+static void list_declarations(const char *directory, const char *id, struct paths *volume,
+                              struct paths *found)
+{
+    CLEANUP_PATHS struct paths jobs = {.count = 0};
+    TEXT(ignored, 1); // the service meets the same problem, and logs it
+    mount_type_find_volume(directory, volume);
+    if (volume->count > 0)
+        vm_jobs_list(volume->each[0], &jobs, &ignored);
+    for (size_t i = 0; i < jobs.count; i++) {
+        VM_JOB(seen);
+        vm_job_read(&seen, volume->each[0], jobs.each[i], &ignored);
+        if (seen.kind == VM_JOB_DECLARE && strcmp(seen.record.vm_id, id) == 0)
+            paths_add(found, jobs.each[i]);
+    }
+}
+
+bool declared_is_unfinished(const char *directory, const char *id)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0}, jobs = {.count = 0};
+    list_declarations(directory, id, &volume, &jobs);
+    return jobs.count > 0;
+}
+
 void declared_catch_up(const char *directory, const char *id, bool changes)
 {
     CLEANUP_PATHS struct paths volume = {.count = 0}, jobs = {.count = 0};
     TEXT(ignored, 1); // the service meets the same problem, and logs it
-    mount_type_find_volume(directory, &volume);
-    if (volume.count > 0 && (completer != NULL || changes))
-        vm_jobs_list(volume.each[0], &jobs, &ignored);
+    if (completer != NULL || changes)
+        list_declarations(directory, id, &volume, &jobs);
     for (size_t i = 0; i < jobs.count; i++) {
-        VM_JOB(seen);
         VM_JOB(job);
-        vm_job_read(&seen, volume.each[0], jobs.each[i], &ignored);
-        if (seen.kind != VM_JOB_DECLARE || strcmp(seen.record.vm_id, id) != 0 ||
-            !adopt(&job, volume.each[0], jobs.each[i], &ignored))
+        if (!adopt(&job, volume.each[0], jobs.each[i], &ignored))
             continue;
         vm_job_end(&job, completer != NULL ? declared_settle : vm_job_settle_nothing, &ignored);
         if (completer == NULL)

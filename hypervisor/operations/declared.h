@@ -18,6 +18,8 @@ bool declared_end(struct vm_job *job, int code);
 typedef bool declared_completer(const struct vm *vm, struct json_object *declaration);
 void declared_set_completer(declared_completer *complete);
 bool declared_settle(struct vm_job *job, struct text *why);
+// Whether the VM has a declaration that runs or was abandoned.
+bool declared_is_unfinished(const char *directory, const char *id);
 // For the holder of the VM's job lock: completes its abandoned declaration. A program that cannot
 // drops it if it `changes` the VM, since a later completion would undo that change.
 void declared_catch_up(const char *directory, const char *id, bool changes);

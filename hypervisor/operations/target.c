@@ -164,6 +164,16 @@ bool target_take(struct vm *vm, struct vm_job *job, const char *directory, const
     return false;
 }
 
+// Any other job that changes a stopped VM has the VM's own lock from its first step to its last.
+bool target_await_declaration(struct vm *vm, struct text *why)
+{
+    JOB_LOCK(lock);
+    char id[PERSISTENT_ID_BYTES];
+    text_copy(id, sizeof(id), vm->id);
+    return !declared_is_unfinished(vm->directory, id) ||
+           lock_and_reload(vm, &lock, id, JOB_EXCLUSIVE, why);
+}
+
 void target_release(struct vm *vm, struct vm_job *job)
 {
     vm_unload(vm);

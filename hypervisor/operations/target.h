@@ -13,6 +13,8 @@ bool target_load(struct vm *vm, const char *directory, const char *operand, stru
 bool target_take(struct vm *vm, struct vm_job *job, const char *directory, const char *operand,
                  struct text *why);
 void target_release(struct vm *vm, struct vm_job *job);
+// For a command that takes no job lock: lets an unfinished declaration end, and reloads the VM.
+bool target_await_declaration(struct vm *vm, struct text *why);
 // Takes the job lock of the VM that is in `directory` now, and ends its abandoned declaration.
 bool target_lock(struct job_lock *lock, const char *directory, enum job_class class,
                  struct text *why);

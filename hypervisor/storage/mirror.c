@@ -468,7 +468,7 @@ bool mirror_is_unfinished(const char *source, char target[PATH_MAX])
 }
 
 // A user can write the clone's attribute, and the target's name may have been used again. So the
-// partial file must name one of these clones in turn. One without a mark holds little space.
+// partial file must name one of these clones in turn.
 static bool is_copy_of_clones(struct round *r)
 {
     return fgetxattr(r->file, MARK, &r->mark, sizeof(r->mark)) == sizeof(r->mark) &&
@@ -489,6 +489,16 @@ void mirror_discard(const char *source, const char *kept)
     if (file >= 0 && !is_copy_of_clones(&r))
         r.file = -1;
     remove_files(&r);
+}
+
+void mirror_remove_unmarked(const char *target)
+{
+    struct round r;
+    name_beside(target, "partial", r.partial);
+    CLEANUP_CLOSE int file = r.file = path_named_open(r.partial, O_RDONLY | O_NOFOLLOW, 0);
+    if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) == 0 && fgetxattr(file, MARK, NULL, 0) < 0 &&
+        errno == ENODATA && has_name(&r, r.partial))
+        path_named_unlink(r.partial);
 }
 
 // False: a round has the partial file, and nothing was removed.

@@ -49,6 +49,8 @@ bool mirror_complete(struct mirror *mirror);
 bool mirror_is_unfinished(const char *source, char target[PATH_MAX]);
 // Removes such a copy and the clones, unless its target is `kept`, which may be NULL.
 void mirror_discard(const char *source, const char *kept);
+// Removes a partial file without a mark, which no move continues and mirror_discard cannot know.
+void mirror_remove_unmarked(const char *target);
 // Removes all that stands beside source and target, except a partial file that is being written.
 void mirror_clear(const struct mirror *mirror);
 // The same, but waits some seconds for such a round to end. If it does not, nothing is removed.

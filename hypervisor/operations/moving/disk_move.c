@@ -283,12 +283,14 @@ bool disk_move_settle(struct vm_job *job, struct text *why)
     TEXT(target, 2 * PATH_MAX);
     if (job->vm != NULL && job->record.is_committed)
         return release_source(job, why);
-    if (*job->record.target_id == '\0') // it has not come to the switch
-        return true;
     if (!vm_job_find_vm(job, directory, why) || !vm_find(vm, directory, why))
         return why->code == CODE_NO_VM;
     change_name_path(directory, job->record.source, &source);
     change_name_path(directory, job->record.target, &target);
+    if (*job->record.target_id == '\0') { // it has not come to the switch
+        mirror_remove_unmarked(target.bytes);
+        return true;
+    }
     bool may_switch = job->vm == NULL && change_is_running(vm) &&
                       mirror_is_unfinished(source.bytes, partial_target);
     int is_switched = has_switched(job, directory, source.bytes, target.bytes, why);
@@ -296,10 +298,10 @@ bool disk_move_settle(struct vm_job *job, struct text *why)
         mirror_discard(source.bytes, NULL);
     if (is_switched != 0)
         return is_switched > 0 && (job->vm != NULL || release_source(job, why));
-    if (!may_switch)
-        return change_discard_file(job, job->record.target, is_result, why);
-    text_fail(why, CODE_BUSY, "repeat the command to continue, or add --abandon");
-    return false;
+    if (may_switch)
+        return failure(why, CODE_BUSY, "repeat the command to continue, or add --abandon");
+    mirror_remove_unmarked(target.bytes);
+    return change_discard_file(job, job->record.target, is_result, why);
 }
 
 // A file outside the VM's directory may be another VM's too, so it is kept.

@@ -19,6 +19,7 @@
 #include "hypervisor/operations/boot/pending.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/power/start_here.h"
+#include "hypervisor/operations/target.h"
 #include "hypervisor/store/locks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/status/run_record.h"
@@ -334,10 +335,12 @@ static bool run(struct start *start, struct text *why)
     return true;
 }
 
-// HA's own start is not checked, because it continues what was running.
+// HA's own start neither waits nor is checked, because it continues what was running.
 bool start_boot(struct vm *vm, const struct start_wish *wish, const struct remarks *remarks,
                 struct text *why)
 {
+    if (!wish->skips_ha && !target_await_declaration(vm, why))
+        return false;
     if (!wish->is_forced && !wish->skips_ha && !vm_uses_check_start(vm, why))
         return failure(why, code_or(why, CODE_START), "%s; or start it with --force", why->bytes);
     if (!run(&(struct start){vm, wish, remarks, .way = START_BOOT}, why))

@@ -22,8 +22,9 @@
 #include "fs/trees/tool_path.h"
 #include "vhd/host/name.h"
 
-#define DESCRIPTION "vm.json"
-#define DISK_LIST   "disks.json" // beside a description of version 1 to 4
+#define DESCRIPTION  "vm.json"
+#define DISK_RECORDS "disk_records"
+#define DISK_LIST    "disks.json" // beside a description of version 1 to 4
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 
@@ -119,7 +120,7 @@ bool tool_snapshot_vm_is_plain(const struct tool_directory *directory)
     int result = read_record(directory, DESCRIPTION, &description);
     if (result != 0) // tool_snapshot_vm_check refuses a damaged one
         return result != -EIO;
-    list = json_object_get(json_object_object_get(description, "disk_records"));
+    list = json_object_get(json_object_object_get(description, DISK_RECORDS));
     result = list == NULL ? read_record(directory, DISK_LIST, &list) : 0;
     if (result == -EIO || result == -EBADMSG)
         return false;
@@ -132,12 +133,11 @@ bool tool_snapshot_vm_is_plain(const struct tool_directory *directory)
                            &ignored);
 }
 
-// It keeps the owner and the mode of the snapshot's. 0 or -errno.
-static int replace_description(int folder, const char *text)
+// The file gets the owner and the mode of the snapshot's description. 0 or -errno.
+static int stage_record(int folder, const char *name, struct json_object *record)
 {
     struct draft draft;
     struct stat old;
-    CLEANUP_JSON struct json_object *record = json_record_decode(text, strlen(text));
     const char *pretty =
         record != NULL ? json_record_encode(
                              record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, NULL)
@@ -151,9 +151,54 @@ static int replace_description(int folder, const char *text)
                       fchmod(file, old.st_mode & DEFFILEMODE) == 0 &&
                       draft_write(file, pretty, strlen(pretty)) == 0 &&
                       draft_write(file, "\n", 1) == 0 &&
-                      draft_publish(&draft, file, DESCRIPTION, true) == 0;
+                      draft_publish(&draft, file, name, true) == 0;
     draft_discard(&draft);
-    return full_volume_settle(folder, DESCRIPTION, record, is_written ? 0 : -errno);
+    return full_volume_settle(folder, name, record, is_written ? 0 : -errno);
+}
+
+// One that is the snapshot's already needs no space.
+static int stage_given(const struct tool_directory *staged, const char *text)
+{
+    CLEANUP_JSON struct json_object *given = json_record_decode(text, strlen(text));
+    CLEANUP_JSON struct json_object *then = NULL;
+    return read_record(staged, DESCRIPTION, &then) == 0 && json_object_equal(given, then) != 0
+               ? 0
+               : stage_record(staged->fd, DESCRIPTION, given);
+}
+
+static bool has_like(struct json_object *disks, struct json_object *disk)
+{
+    bool has = false;
+    for (size_t i = 0; i < json_length(disks); i++)
+        has |= strcmp(json_text(json_at(disks, i), "id"), json_text(disk, "id")) == 0 ||
+               strcmp(json_text(json_at(disks, i), "file"), json_text(disk, "file")) == 0;
+    return has;
+}
+
+// The disks that the VM has got since the snapshot stay its own, with their IDs and serial numbers.
+// A damaged description has none to keep, and the revert is what repairs it. 0 or -errno.
+static int keep_later_disks(const struct tool_directory *directory,
+                            const struct tool_directory *staged)
+{
+    CLEANUP_JSON struct json_object *now = NULL;
+    CLEANUP_JSON struct json_object *then = NULL;
+    int result =
+        read_record(directory, DESCRIPTION, &now) ?: read_record(staged, DESCRIPTION, &then);
+    struct json_object *present = json_object_object_get(now, DISK_RECORDS);
+    if (result != 0 || json_count(present, "disks") == 0)
+        return result == -EIO ? result : 0;
+    struct json_object *disks =
+        json_object_object_get(json_object_object_get(then, DISK_RECORDS), "disks");
+    if (!json_object_is_type(disks, json_type_array)) {
+        json_add_number(present, "version", 1);
+        return stage_record(staged->fd, DISK_LIST, present);
+    }
+    size_t count = json_length(disks);
+    for (unsigned i = 0; i < json_count(present, "disks"); i++) {
+        if (!has_like(disks, json_element(present, "disks", i)))
+            json_object_array_add(disks, json_object_get(json_element(present, "disks", i)));
+    }
+    return json_length(disks) > count ? stage_record(staged->fd, DESCRIPTION, then) : 0;
 }
 
 bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
@@ -164,12 +209,15 @@ bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
                                        "tolerance.json"};
     if (faccessat(directory->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
         return true;
-    errno = record != NULL ? -replace_description(staged->fd, record) : 0;
-    if (errno != 0)
-        return tool_tree_fail(why, staged, DESCRIPTION, "cannot write it");
     // A VM of an earlier release keeps its list, which knows its later disks too.
     if (faccessat(directory->fd, DISK_LIST, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
         unlinkat(staged->fd, DISK_LIST, 0);
+    int result = record != NULL ? stage_given(staged, record) : keep_later_disks(directory, staged);
+    errno = -result;
+    if (record == NULL && full_volume_is_cause(result)) // the revert may be the way to free space
+        tool_tree_warn(directory, DESCRIPTION, "no space for the records of the VM's later disks");
+    else if (result != 0)
+        return tool_tree_fail(why, staged, DESCRIPTION, "cannot record the VM's disks");
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
         if (unlinkat(staged->fd, kept[i], 0) != 0 && errno != ENOENT)
             return tool_tree_fail(why, staged, kept[i], "cannot leave it out");

@@ -14,7 +14,7 @@ bool tool_snapshot_vm_is_plain(const struct tool_directory *directory);
 // Takes from `staged` what a revert of a VM leaves as it is: its lock; its folder and tags, by
 // which permissions and jobs go; and its records of snapshots and fault tolerance. `record`,
 // unless NULL, replaces the staged vm.json. On a full volume that fails unless it fits into an
-// inode.
+// inode. Without `record`, the staged VM gets the records of the disks that were added since.
 bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
                                    const struct tool_directory *staged, const char *record,
                                    struct text *why);

@@ -129,9 +129,8 @@ bool reverted_records_revert(struct vm *vm, const char *snapshot, struct vm_disk
     for (size_t i = 0; i < disks->count && is_done; i++)
         is_done = keep_present(&plan, &disks->each[i], why);
     CLEANUP_JSON struct json_object *record = vm_record_encode(described, then);
-    bool is_same = json_object_equal(record, described->json) != 0;
     vm_unload(described);
-    is_done = is_done && snapshot_revert(vm, snapshot, is_same ? NULL : record, why);
+    is_done = is_done && snapshot_revert(vm, snapshot, record, why);
     if (!is_done)
         remove_second_names(&plan);
     paths_deinit(&plan.second_names);

@@ -454,9 +454,8 @@ bool snapshot_revert(struct vm *vm, const char *name, struct json_object *record
 {
     CLEANUP_PATHS struct paths arguments = {.count = 0};
     begin_command(&arguments, vm, vm->directory, "revert", name);
-    add_words(&arguments, CHILD_ARGUMENTS("--ignore-vms", "--keep-links"));
-    if (record != NULL)
-        add_words(&arguments, CHILD_ARGUMENTS("--vm-record", json_object_to_json_string(record)));
+    add_words(&arguments, CHILD_ARGUMENTS("--ignore-vms", "--keep-links", "--vm-record",
+                                          json_object_to_json_string(record)));
     return disk_exports_prove_idle(vm, why) && run_command(&arguments, why) &&
            (remove_leftovers(vm, name) || fail(vm, why)) && vm_reload(vm, why);
 }

@@ -60,7 +60,7 @@ bool snapshot_wait_for_lock(const struct vm *vm, struct text *why);
 int snapshot_lock_state(const struct vm *vm, bool is_exclusive);
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why);
 // The machine has been taken. It is loaded anew, and is saved no more. `record` becomes its
-// vm.json, in the same step as the files; NULL: the snapshot's does.
+// vm.json, in the same step as the files.
 bool snapshot_revert(struct vm *vm, const char *name, struct json_object *record, struct text *why);
 // The snapshot exists, and no other VM uses a file that a revert to it would replace.
 bool snapshot_check_revert(const struct vm *vm, const char *name, struct text *why);

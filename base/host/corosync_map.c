@@ -86,11 +86,45 @@ bool corosync_map_resolve(cmap_handle_t cmap, const char *host, struct sockaddr_
     return resolve(host, has_fallback ? AF_UNSPEC : first, first, address);
 }
 
-uint32_t corosync_map_generated_id(cmap_handle_t cmap, const char *host)
+// --- nodes -----------------------------------------------------------------------------------
+
+static uint32_t generate_id(cmap_handle_t cmap, const char *host)
 {
     struct sockaddr_storage address;
     if (!resolve(host, AF_INET, AF_INET, &address))
         return 0;
     uint32_t id = ntohl(((const struct sockaddr_in *)&address)->sin_addr.s_addr);
     return has_value(cmap, "totem.clear_node_high_bit", "yes") ? id & INT32_MAX : id;
+}
+
+uint32_t corosync_map_node_id(cmap_handle_t cmap, uint32_t position)
+{
+    char host[NI_MAXHOST];
+    uint32_t id = 0;
+    TEXT(id_key, CMAP_KEYNAME_MAXLEN);
+    TEXT(host_key, CMAP_KEYNAME_MAXLEN);
+    text_add(&id_key, "nodelist.node.%u.nodeid", position);
+    text_add(&host_key, "nodelist.node.%u.ring0_addr", position);
+    if (cmap_get_uint32(cmap, id_key.bytes, &id) == CS_OK && id != 0)
+        return id;
+    return corosync_map_string(cmap, host_key.bytes, host, sizeof(host)) ? generate_id(cmap, host)
+                                                                         : 0;
+}
+
+uint32_t corosync_map_own_id(cmap_handle_t cmap)
+{
+    uint32_t id = 0;
+    return cmap_get_uint32(cmap, "runtime.votequorum.this_node_id", &id) == CS_OK ? id : 0;
+}
+
+bool corosync_map_own_position(cmap_handle_t cmap, uint32_t *position)
+{
+    uint32_t own = corosync_map_own_id(cmap);
+    for (uint32_t at = 0; own != 0 && at < COROSYNC_POSITIONS_MAX; at++) {
+        if (corosync_map_node_id(cmap, at) == own) {
+            *position = at;
+            return true;
+        }
+    }
+    return false;
 }

@@ -39,8 +39,7 @@ static enum meaning look_up(const char *name, char own[HOST_NAME_MAX + 1])
     uint32_t position;
     if (cmap_initialize(&cmap) != CS_OK)
         return MEANS_NONE;
-    if (cmap_get_uint32(cmap, "nodelist.local_node_pos", &position) == CS_OK &&
-        read_name(cmap, position, own)) {
+    if (corosync_map_own_position(cmap, &position) && read_name(cmap, position, own)) {
         meaning = node_name_is_similar(name, own) ? MEANS_OWN : MEANS_NONE;
         for (unsigned i = 0; strcmp(name, own) != 0 && read_name(cmap, i, other); i++)
             meaning = i != position && node_name_is_similar(name, other) ? MEANS_OTHER : meaning;

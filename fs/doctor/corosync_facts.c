@@ -76,11 +76,9 @@ static struct json_object *describe_node(const struct maps *maps, unsigned index
     get_text(maps->config, host, "nodelist.node.%u.ring0_addr", index);
     if (!get_text(maps->config, name, "nodelist.node.%u.name", index))
         text_copy(name, sizeof(name), host);
-    uint32_t node_id = get_number(maps->config, 0, "nodelist.node.%u.nodeid", index);
+    uint32_t node_id = corosync_map_node_id(maps->config, index);
     if (node_id == 0 && name[0] == '\0')
         return NULL;
-    if (node_id == 0)
-        node_id = corosync_map_generated_id(maps->config, host);
     get_text(maps->config, status, "runtime.members.%u.status", node_id);
     struct json_object *node = json_object_new_object(), *links = json_object_new_array();
     for (unsigned link = 0; link < COROSYNC_LINKS_MAX; link++) {

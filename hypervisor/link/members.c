@@ -10,20 +10,6 @@
 
 enum { KEY_BYTES = 64 };
 
-static uint32_t node_id_of(cmap_handle_t cmap, unsigned index)
-{
-    char address[NODE_TEXT_BYTES];
-    uint32_t id = 0;
-    TEXT(id_key, KEY_BYTES);
-    TEXT(address_key, KEY_BYTES);
-    text_add(&id_key, "nodelist.node.%u.nodeid", index);
-    text_add(&address_key, "nodelist.node.%u.ring0_addr", index);
-    if (cmap_get_uint32(cmap, id_key.bytes, &id) != CS_OK &&
-        corosync_map_string(cmap, address_key.bytes, address, sizeof(address)))
-        id = corosync_map_generated_id(cmap, address);
-    return id;
-}
-
 static bool is_quorate(void)
 {
     quorum_handle_t quorum;
@@ -44,7 +30,8 @@ void members_read(struct members *members)
     if (cmap_initialize(&cmap) != CS_OK)
         return;
     uint32_t id;
-    for (unsigned index = 0; index < NODES_MAX && (id = node_id_of(cmap, index)) != 0; index++) {
+    for (unsigned index = 0; index < NODES_MAX && (id = corosync_map_node_id(cmap, index)) != 0;
+         index++) {
         char status[KEY_BYTES] = "";
         TEXT(key, KEY_BYTES);
         text_add(&key, "runtime.members.%u.status", id);

@@ -57,7 +57,7 @@ bool nodes_read(struct nodes *nodes, struct text *why)
     nodes->own = NODES_MAX;
     cs_error_t error = cmap_initialize(&cmap);
     if (error == CS_OK) {
-        cmap_get_uint32(cmap, "nodelist.local_node_pos", &nodes->own);
+        corosync_map_own_position(cmap, &nodes->own);
         while (nodes->count < NODES_MAX && get_node(cmap, nodes->count, &nodes->each[nodes->count]))
             nodes->count++;
         cmap_finalize(cmap);

@@ -30,17 +30,6 @@ static bool get_host(cmap_handle_t cmap, uint32_t position, uint32_t link, char 
     return corosync_map_string(cmap, key, host, NI_MAXHOST);
 }
 
-// 0 if there is no node at this position.
-static uint32_t get_node_id(cmap_handle_t cmap, uint32_t position)
-{
-    char key[CMAP_KEYNAME_MAXLEN], host[NI_MAXHOST];
-    snprintf(key, sizeof(key), "nodelist.node.%u.nodeid", position);
-    uint32_t node_id = get_number(cmap, key);
-    if (node_id == 0 && get_host(cmap, position, 0, host))
-        return corosync_map_generated_id(cmap, host);
-    return node_id;
-}
-
 // Any of the links may be missing, link 0 included. False if a host name does not resolve.
 static bool read_node(cmap_handle_t cmap, uint32_t position, struct transport_node *node,
                       struct log *log)
@@ -66,9 +55,8 @@ static bool read_node(cmap_handle_t cmap, uint32_t position, struct transport_no
 // Positions may have gaps: a node that was removed leaves one.
 static int read_nodes(cmap_handle_t cmap, struct corosync_config *config, struct log *log)
 {
-    enum { POSITIONS_MAX = 4 * MEMBERSHIP_NODES_MAX };
-    for (uint32_t position = 0; position < POSITIONS_MAX; position++) {
-        uint32_t node_id = get_node_id(cmap, position);
+    for (uint32_t position = 0; position < COROSYNC_POSITIONS_MAX; position++) {
+        uint32_t node_id = corosync_map_node_id(cmap, position);
         if (node_id == 0)
             continue;
         if (config->node_count == MEMBERSHIP_NODES_MAX) {
@@ -94,6 +82,14 @@ static int read_key(cmap_handle_t cmap, struct corosync_config *config, struct l
     return -ERROR_COROSYNC;
 }
 
+static int fail_without_votequorum(struct log *log)
+{
+    log_error(log, ERROR_COROSYNC,
+              "cannot connect to corosync's votequorum service: set quorum.provider to "
+              "corosync_votequorum in corosync.conf");
+    return -ERROR_COROSYNC;
+}
+
 // Rule 26: of two nodes both stay quorate after a cut. Only with wait_for_all does one that comes
 // up alone wait for the other.
 static int read_quorum(struct corosync_config *config, struct log *log)
@@ -101,12 +97,8 @@ static int read_quorum(struct corosync_config *config, struct log *log)
     votequorum_callbacks_t callbacks = {0};
     votequorum_handle_t handle;
     struct votequorum_info info = {0};
-    if (votequorum_initialize(&handle, &callbacks) != CS_OK) {
-        log_error(log, ERROR_COROSYNC,
-                  "cannot connect to corosync's votequorum service: set quorum.provider to "
-                  "corosync_votequorum in corosync.conf");
-        return -ERROR_COROSYNC;
-    }
+    if (votequorum_initialize(&handle, &callbacks) != CS_OK)
+        return fail_without_votequorum(log);
     cs_error_t result = votequorum_getinfo(handle, config->node_id, &info);
     votequorum_finalize(handle);
     if (result != CS_OK) {
@@ -142,7 +134,9 @@ static int read_all(cmap_handle_t cmap, struct corosync_config *config, struct l
     int result = read_nodes(cmap, config, log);
     if (result != 0)
         return result;
-    config->node_id = get_node_id(cmap, get_number(cmap, "nodelist.local_node_pos"));
+    config->node_id = corosync_map_own_id(cmap);
+    if (config->node_id == 0)
+        return fail_without_votequorum(log);
     const struct transport_node *self = corosync_config_node(config, config->node_id);
     if (self == NULL || self->address_count == 0) {
         log_error(log, ERROR_COROSYNC, "this node has no usable address in corosync's node list");

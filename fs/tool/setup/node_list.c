@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/address.h"
 #include "base/text.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -26,11 +27,6 @@ static bool address_to_text(const struct sockaddr *address, char text[INET6_ADDR
                        NI_NUMERICHOST) == 0;
 }
 
-static bool is_loopback(const char *address)
-{
-    return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
-}
-
 // Debian maps a host's own name to 127.0.1.1, which no other host can reach.
 static bool resolve_name(struct node_entry *node, struct text *why)
 {
@@ -38,8 +34,8 @@ static bool resolve_name(struct node_entry *node, struct text *why)
     int error = getaddrinfo(node->name, NULL, &hints, &found);
     for (const struct addrinfo *one = found; one != NULL && node->link_count == 0;
          one = one->ai_next)
-        node->link_count =
-            address_to_text(one->ai_addr, node->addresses[0]) && !is_loopback(node->addresses[0]);
+        node->link_count = address_to_text(one->ai_addr, node->addresses[0]) &&
+                           !address_is_loopback(node->addresses[0]);
     if (found != NULL)
         freeaddrinfo(found);
     if (node->link_count == 0)
@@ -120,7 +116,7 @@ static const char *find_conflict(const struct node_entry *one, const struct node
             return "an address is used twice";
         if ((strchr(mine, ':') == NULL) != (strchr(theirs, ':') == NULL))
             return "one link cannot mix IPv4 and IPv6";
-        if (is_loopback(mine) || is_loopback(theirs))
+        if (address_is_loopback(mine) || address_is_loopback(theirs))
             return "other hosts cannot reach a loopback address";
     }
     return NULL;

@@ -30,17 +30,25 @@ bool account_is_root(const char *user)
     return account != NULL && account->pw_uid == 0;
 }
 
-// So that `usermod --expiredate 1` also ends sessions and tokens, which do not pass through PAM.
-static bool has_expired(const char *user)
+// `usermod --lock` puts a ! before the hash. An account that has never had a password, such as
+// one that only owns tokens, has nothing but ! and * there.
+static bool is_locked(const char *hash)
+{
+    return *hash == '!' && hash[strspn(hash, "!*")] != '\0';
+}
+
+// Sessions and tokens do not pass through PAM, and must end with the account all the same.
+static bool is_closed(const char *user)
 {
     const struct spwd *entry = getspnam(user);
-    return entry != NULL && entry->sp_expire >= 0 && time(NULL) / DAY_S >= entry->sp_expire;
+    return entry != NULL && (is_locked(entry->sp_pwdp ?: "") ||
+                             (entry->sp_expire >= 0 && time(NULL) / DAY_S >= entry->sp_expire));
 }
 
 bool account_is_valid(const char *user)
 {
     const struct passwd *account = getpwnam(user);
-    return account != NULL && (account->pw_uid == 0 || !has_expired(user));
+    return account != NULL && (account->pw_uid == 0 || !is_closed(user));
 }
 
 void account_spell(char user[USER_NAME_BYTES])
@@ -89,7 +97,7 @@ void account_groups_read(const char *user, struct account_groups *groups)
     gid_t primary = account->pw_gid;
     int count = NGROUPS_MAX;
     groups->ids = memory_resize(NULL, (size_t)count, sizeof(gid_t));
-    if (has_expired(user) || getgrouplist(user, primary, groups->ids, &count) < 0)
+    if (is_closed(user) || getgrouplist(user, primary, groups->ids, &count) < 0)
         return;
     groups->count = (size_t)count;
     for (size_t i = 0; i < groups->count; i++) {

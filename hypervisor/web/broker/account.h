@@ -20,7 +20,7 @@ void account_groups_release(struct account_groups *groups);
 #define ACCOUNT_GROUPS(name)                                                                       \
     __attribute__((cleanup(account_groups_release))) struct account_groups name = {.count = 0}
 
-// Finds none if there is no such account, or it has expired.
+// Finds none if there is no such account, or it is locked or has expired.
 void account_groups_read(const char *user, struct account_groups *groups);
 // A local group and one of a directory may share a name. The members of both count.
 bool account_groups_have(const struct account_groups *groups, const char *name);
@@ -31,7 +31,7 @@ const char *account_find_group(const char *name);
 
 bool account_exists(const char *user);
 bool account_is_root(const char *user);
-// It exists, and has not expired.
+// It exists, and is neither locked nor expired. root's tokens outlast a locked password.
 bool account_is_valid(const char *user);
 // Replaces the name by the account's own, which a directory service may write in another case.
 void account_spell(char user[USER_NAME_BYTES]);

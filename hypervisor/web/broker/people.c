@@ -59,6 +59,39 @@ const struct user *people_find(const struct people *people, const char *typed,
     return user != NULL && user_entry_group(name) == NULL ? user : &unknown;
 }
 
+static bool is_granted_all(const struct user *user)
+{
+    bool is_granted = false;
+    for (size_t i = 0; i < user->permissions.count; i++) {
+        const struct grant *grant = user_grant_at(user, i);
+        is_granted |= role_parse(grant->role) == ROLE_ADMINISTRATOR && grant->folder[0] == '\0' &&
+                      grant->tag[0] == '\0';
+    }
+    return is_granted;
+}
+
+bool people_have_administrator(const struct people *people)
+{
+    CLEANUP_PATHS struct paths accounts = {.count = 0};
+    for (size_t i = 0; i < people->users.count; i++) {
+        const struct user *user = people_at(people, i);
+        if (!user->disabled && is_granted_all(user) &&
+            (people_is_stored(user) || user_entry_group(user->name) != NULL ||
+             (account_is_valid(user->name) && !account_is_root(user->name))))
+            return true;
+    }
+    account_list(&accounts);
+    for (size_t i = 0; i < accounts.count; i++) {
+        const struct user *entry = people_get(people, accounts.each[i]);
+        ACCOUNT_GROUPS(groups);
+        account_groups_read(accounts.each[i], &groups);
+        if (!groups.is_root && account_role(&groups) == ROLE_ADMINISTRATOR &&
+            (entry == NULL || !(entry->disabled || people_is_stored(entry))))
+            return true;
+    }
+    return false;
+}
+
 // False if it fails. `setting` is a salt, or an earlier result.
 static bool hash(const char *password, const char *setting, char hashed[CRYPT_OUTPUT_SIZE])
 {

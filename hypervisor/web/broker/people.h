@@ -21,6 +21,8 @@ const struct user *people_find(const struct people *people, const char *typed,
 bool people_is_stored(const struct user *user);
 // Whether the entry is that of one of these groups.
 bool people_is_among(const struct user *entry, const struct account_groups *groups);
+// Whether anybody but root is an administrator of the whole cluster.
+bool people_have_administrator(const struct people *people);
 bool people_check_password(const struct user *user, const char *password);
 // The schema User, which has no secrets; the caller's.
 struct json_object *people_describe(const struct people *people, const char *name,

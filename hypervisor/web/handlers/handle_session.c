@@ -2,9 +2,11 @@
 // Logging in and out.
 #include <errno.h>
 
+#include "base/host/address.h"
 #include "base/json.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/broker/access.h"
+#include "hypervisor/web/broker/account.h"
 #include "hypervisor/web/broker/caller.h"
 #include "hypervisor/web/broker/people.h"
 #include "hypervisor/web/broker/sessions.h"
@@ -49,6 +51,17 @@ static void refuse_unchecked(struct request *request)
                    "settings show` and `lunvm-web user list` here");
 }
 
+// root's password is meant for the host's own keyboard, and sshd refuses it from the network too.
+static bool check_origin(struct request *request, const struct people *people, const char *typed)
+{
+    char name[USER_NAME_BYTES];
+    return people_is_stored(people_find(people, typed, name)) || !account_is_root(name) ||
+           address_is_loopback(request->caller.address) || !people_have_administrator(people) ||
+           request_refuse(request, 403,
+                          "root can log in only from the host itself, for example through `ssh "
+                          "-L`; use another administrator");
+}
+
 void handle_login(struct request *request)
 {
     struct caller *caller = &request->caller;
@@ -59,7 +72,10 @@ void handle_login(struct request *request)
         refuse_unchecked(request);
         return;
     }
-    if (!login_check(request, fields_value(request->values, "user"), &people, 401))
+    // The first check keeps the answer from depending on the password. PAM may change the name.
+    const char *typed = fields_value(request->values, "user");
+    if (!check_origin(request, &people, typed) || !login_check(request, typed, &people, 401) ||
+        !check_origin(request, &people, caller->user))
         return;
     if (!caller_may_log_in(caller, &people)) {
         refuse_unchecked(request);

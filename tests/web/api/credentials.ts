@@ -45,6 +45,16 @@ async function testSessions(): Promise<void> {
             await operator.expect(401, "GET", "/session").finally(() => on("n1", "usermod", "--expiredate", "", OPERATOR));
         }
         await operator.get("/session");
+        const created = await newToken(operator, { name: "leaver" });
+        const token = Client.withToken("n1", created.secret);
+        await on("n1", "usermod", "--lock", OPERATOR);
+        try {
+            for (const client of [operator, token]) await client.expect(401, "GET", "/session");
+        } finally {
+            await on("n1", "usermod", "--unlock", OPERATOR);
+        }
+        await token.get("/session");
+        await operator.expect(204, "DELETE", `/tokens/${created.id}`);
         const file = await on("n1", "grep", "-rl", operator.headers["X-CSRF-Token"], "/run/lunvm-web/sessions");
         editJson((await rootOf("n1")) + file, { until_ms: 1 });
         await operator.refuses(401, /log in again/, "GET", "/session");

@@ -82,6 +82,25 @@ async function testStoredUsers(admin: Client): Promise<void> {
         assert.deepEqual([(await heir.get("/session")).role, await heir.get("/tokens")], ["viewer", []]);
     });
 
+    await testCase("root's password works from the network only while there is no other administrator", async () => {
+        // The other clients are relayed, and so come from the loopback address.
+        const from = (source: string, password = PASSWORD) =>
+            on("n1", "curl", "-sk", "--noproxy", "*", "--interface", source, "--json", JSON.stringify({ user: " root", password }), "https://127.0.0.1:7443/api/v1/session");
+        const outside = await on("n1", "sh", "-c", "ip -json -4 address show eth0 | jq -r '.[0].addr_info[0].local'");
+        await shell('echo "root:$1" | chpasswd', PASSWORD);
+        for (const password of [PASSWORD, "wrong"]) assert.match(await from(outside, password), /only from the host itself/);
+        assert.equal(JSON.parse(await from("127.0.0.1")).role, "administrator");
+        await shell("usermod --lock admin");
+        try {
+            assert.equal(JSON.parse(await from(outside)).role, "administrator");
+            await shell('echo "$1" | on n1 lunvm-web user create chief; on n1 lunvm-web permission grant chief administrator', PASSWORD);
+            assert.match(await from(outside), /only from the host itself/);
+        } finally {
+            await shell("usermod --unlock admin; usermod --lock root");
+        }
+        await admin.expect(200, "DELETE", "/users/chief");
+    });
+
     await testCase("a stored user hides a later account of that name, and gets none of its role", async () => {
         await shell("_web_account alice --gid nogroup --groups lunvm-admin; echo alice:of-the-host | chpasswd");
         await refusesLogin(401, /wrong/, "alice", { password: "of-the-host" });

@@ -816,6 +816,11 @@ tests/unit/test_vcpu_model_SOURCES   := tests/unit/hypervisor/test_vcpu_model.c
 tests/unit/test_vcpu_model_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
+UNIT_TESTS += tests/unit/test_dirty_rings
+tests/unit/test_dirty_rings_SOURCES   := tests/unit/hypervisor/test_dirty_rings.c
+tests/unit/test_dirty_rings_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_dirty_rings_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
+
 UNIT_TESTS += tests/unit/test_cpu
 tests/unit/test_cpu_SOURCES   := tests/unit/hypervisor/test_cpu.c tests/unit/hypervisor/mock_kvm.c
 tests/unit/test_cpu_LIBRARIES := hypervisor fs/protocol base

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <linux/kvm.h>
+#include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 
@@ -96,7 +97,19 @@ static void find_place(struct dirty_rings *rings, struct dirty_ring *ring)
     }
 }
 
-// One call serves all rings, but newer kernels cut it short for a signal.
+// One call serves all rings. Newer kernels cut it short for a signal, and may then report success
+// and leave the last pages writable that they have taken off a ring (kvm_dirty_ring_reset).
+static bool reset(int machine)
+{
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    bool is_done = ioctl(machine, KVM_RESET_DIRTY_RINGS, 0) >= 0 || errno == EINTR;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return is_done;
+}
+
+// SIGSTOP and a debugger can still interrupt a reset, which a second one then shows.
 bool dirty_rings_empty(struct dirty_rings *rings, const struct guest_ram *ram, int machine,
                        unsigned first, unsigned end)
 {
@@ -107,11 +120,13 @@ bool dirty_rings_empty(struct dirty_rings *rings, const struct guest_ram *ram, i
             __atomic_store_n(&entry_at(ring, ring->returned)->flags, KVM_DIRTY_GFN_F_RESET,
                              __ATOMIC_RELEASE);
     }
+    unsigned resets = 0;
     for (const struct dirty_ring *ring = rings->each + first; ring < rings->each + end; ring++) {
-        while (flags_at(ring, ring->returned - 1) == KVM_DIRTY_GFN_F_RESET) {
-            if (ioctl(machine, KVM_RESET_DIRTY_RINGS, 0) < 0 && errno != EINTR)
+        for (; flags_at(ring, ring->returned - 1) == KVM_DIRTY_GFN_F_RESET; resets++) {
+            if (!reset(machine))
                 return false;
         }
     }
+    rings->have_lost_pages |= resets > 1;
     return true;
 }

@@ -242,7 +242,7 @@ bool vm_medium_is_lost(const struct vm *vm, unsigned drive, struct text *how)
     if (file == NULL)
         return false;
     if (stat(file, &medium) != 0) {
-        if (errno == ENOENT || errno == ENOTDIR)
+        if (errno == ENOENT || errno == ENOTDIR || errno == ELOOP)
             text_add(how, "the CD image %s no longer exists", file);
     } else if (vm_access_check(vm, file, &problem) == VM_ACCESS_DENIED) {
         return false;

@@ -485,6 +485,24 @@ static bool move_later(const struct json_folder *place, const char *name, uint64
     return true;
 }
 
+// A pruning replaces the index, and what it has replaced may be gone. A new one would also take in
+// what an intruder has planted, so that step is the administrator's.
+static bool check_index(const struct json_folder *place, const char *aside, struct text *why)
+{
+    CLEANUP_PATHS struct paths index = {.count = 0}, snapshots = {.count = 0};
+    JSON_FOLDER(index_folder);
+    JSON_FOLDER(snapshot_folder);
+    if (!arrivals_open_folder(place, "index", &index_folder, &index, why) ||
+        !arrivals_open_folder(place, SNAPSHOTS, &snapshot_folder, &snapshots, why))
+        return false;
+    if (index.count == 0 && snapshots.count > 0)
+        text_fail(why, CODE_PLACE,
+                  "the later files are in %s, but no index is as old as that; run `restic "
+                  "rebuild-index` before you recover",
+                  aside);
+    return why->length == 0;
+}
+
 bool arrivals_set_aside(const char *directory, uint64_t time_ns, struct text *aside, size_t *count,
                         size_t *returned_count, struct text *why)
 {
@@ -507,5 +525,6 @@ bool arrivals_set_aside(const char *directory, uint64_t time_ns, struct text *as
     text_add(aside, "%s", folder.path);
     if (*count == 0)
         unlinkat(place.descriptor, name.bytes, AT_REMOVEDIR);
-    return is_done && (syncfs(place.descriptor) == 0 || json_folder_fail(&place, "", why));
+    return is_done && (syncfs(place.descriptor) == 0 || json_folder_fail(&place, "", why)) &&
+           (is_share || check_index(&place, aside->bytes, why));
 }

@@ -221,6 +221,41 @@ bool deletion_note_retention(struct backup_job *job, const struct retention_poli
     return true;
 }
 
+void deletion_announce_retention(const struct backup_job *job, struct text *said)
+{
+    TEXT(detail, EVENT_MESSAGE_BYTES);
+    text_add(&detail, "its former retention applies for %d more days, in which you can set it back",
+             DELETION_GRACE_DAYS);
+    text_add(said, "%s: %s", job->record.name, detail.bytes);
+    backup_job_post(job, EVENT_WARNING, "backup.deleted", "may keep fewer backups now; ",
+                    detail.bytes);
+}
+
+// The former retentions of the present job keep running.
+struct json_object *deletion_guard_restore(struct backup_job *job, const char *name,
+                                           struct json_object *saved, bool *is_lower)
+{
+    struct job_settings restored = {.stored = NULL};
+    TEXT(ignored, 1); // a job that is missing or damaged has no retention to compare with
+    *is_lower = false;
+    if (!record_load(&job->record, &backup_job_records, name, &ignored) ||
+        !backup_job_decode(job, &ignored) ||
+        strcmp(json_text(saved, "id"), job->settings.id) != 0 ||
+        !layout_read(&job_settings_layout, saved, &restored, &ignored)) {
+        layout_release(&job_settings_layout, &restored);
+        return NULL;
+    }
+    const struct retention_policy before = backup_job_policy(job);
+    struct job_settings present = job->settings;
+    job->settings = restored;
+    job->settings.former = present.former;
+    present.former = restored.former;
+    layout_release(&job_settings_layout, &present);
+    *is_lower = deletion_note_retention(job, &before);
+    return job->settings.former.count > 0 ? layout_write(&job_settings_layout, &job->settings)
+                                          : NULL;
+}
+
 size_t deletion_spare(const struct job_settings *settings, struct retention_backup *backups,
                       size_t count, const struct clock_facts *clocks)
 {

@@ -36,6 +36,13 @@ bool deletion_complete(struct repository *repository, const struct clock_facts *
 // The job's settings have been changed in memory, and had the policy `before`. Returns whether it
 // may now delete backups that it would have kept.
 bool deletion_note_retention(struct backup_job *job, const struct retention_policy *before);
+// After those settings have been stored: raises the alert, and puts its sentence into `said`.
+void deletion_announce_retention(const struct backup_job *job, struct text *said);
+// `saved` is the record of a job that is about to replace the present one. Returns what is to be
+// stored in its place, which is the caller's, or NULL for `saved` itself. `job` gets those
+// settings, and `*is_lower` the result of deletion_note_retention.
+struct json_object *deletion_guard_restore(struct backup_job *job, const char *name,
+                                           struct json_object *saved, bool *is_lower);
 // After retention_apply: takes back the expiry of what a former retention still keeps, and returns
 // the number of backups that are expired then.
 size_t deletion_spare(const struct job_settings *settings, struct retention_backup *backups,

@@ -30,8 +30,10 @@ struct generation {
     // These are empty if the file is damaged:
     char step[LINEAGE_STEP_BYTES], lun[LINEAGE_LUN_BYTES];
     char node[HOST_NAME_MAX + 1];
-    char digest[GENERATION_DIGEST_BYTES];             // of all that is a reason for a new one
-    char predecessors[GENERATION_PREDECESSORS_BYTES]; // separated by spaces
+    char digest[GENERATION_DIGEST_BYTES]; // of all that is a reason for a new one
+    // "CLUSTER@STAMP", separated by spaces, with the stamp of the last generation that the
+    // take-over has seen. Release 0.4.0 has only "CLUSTER".
+    char predecessors[GENERATION_PREDECESSORS_BYTES];
 };
 
 struct generations {

@@ -3,6 +3,7 @@
 // history is a generation with those that came before it (lineage.h).
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/cleanup.h"
@@ -12,7 +13,7 @@
 #include "hypervisor/manage/recovery/steps.h"
 #include "hypervisor/manage/settings/settings_file.h"
 
-enum { STAMP_BYTES = 32, HISTORIES_MAX = 9, DECIMAL = 10 };
+enum { STAMP_BYTES = 32, HISTORIES_MAX = 9, GENERATIONS_OF_A_RUN = 8, DECIMAL = 10 };
 
 enum reading { READ_DONE, READ_UNUSABLE, READ_FAILED };
 
@@ -111,13 +112,35 @@ static enum reading read_manifest(const struct recovery *recovery,
 
 // --- which cluster -------------------------------------------------------------------------------
 
+static uint64_t find_last_stamp(const struct generations *all, const char *cluster)
+{
+    uint64_t last = 0;
+    for (const struct generation *each = all->each; each < all->each + all->count; each++) {
+        if (strcmp(each->cluster, cluster) == 0)
+            last = MAX(last, each->stamp);
+    }
+    return last;
+}
+
+// A cluster that has stored a generation after it was taken over was not lost.
+static bool has_replaced(const struct generation *successor, const char *cluster, uint64_t last)
+{
+    for (const char *at = successor->predecessors; (at = strstr(at, cluster)) != NULL;) {
+        at += strlen(cluster);
+        if (*at != '@' || strtoull(at + 1, NULL, DECIMAL) >= last)
+            return true;
+    }
+    return false;
+}
+
 // A cluster that has taken over another stands for it, except to itself: there the command is
 // repeated for what is still missing.
 static bool is_superseded(const struct generations *all, const char *cluster, const char *own)
 {
+    uint64_t last = find_last_stamp(all, cluster);
     for (const struct generation *other = all->each; other < all->each + all->count; other++) {
         bool is_own = strcmp(other->cluster, own) == 0;
-        if (!is_own && strstr(other->predecessors, cluster) != NULL)
+        if (!is_own && has_replaced(other, cluster, last))
             return true;
         if (is_own && strcmp(cluster, own) == 0 && other->predecessors[0] != '\0')
             return true;
@@ -416,6 +439,55 @@ static void hide_other_snapshots(const struct recovery *recovery, struct source 
     }
 }
 
+// Its generation came at the end of the run, perhaps after those of other jobs.
+bool recovery_has_made(const struct recovery *recovery, const struct lost_backup *backup,
+                       bool *has_made, struct text *why)
+{
+    const struct generations *all = &backup->source->generations;
+    unsigned tries = 0;
+    *has_made = false;
+    for (size_t i = all->count; i-- > 0 && tries < GENERATIONS_OF_A_RUN && !*has_made;) {
+        const struct generation *each = &all->each[i];
+        struct manifest manifest = {.stored = NULL};
+        if (each->stamp < backup->stamp ||
+            strcmp(each->cluster, recovery->generation.cluster) != 0 ||
+            has_left(&recovery->manifest, each))
+            continue;
+        if (read_manifest(recovery, each, &manifest, why) == READ_FAILED)
+            return false;
+        *has_made = find_in(&manifest.series, NULL, backup->series) != NULL;
+        layout_release(&manifest_layout, &manifest);
+        tries++;
+    }
+    return true;
+}
+
+// Either the chosen generation was dated by a clock that was behind, or an earlier one by a clock
+// that was ahead. Nothing tells which.
+static bool check_dates(const struct recovery *recovery, const struct generations *all,
+                        struct text *why)
+{
+    const struct generation *chosen = &recovery->generation, *late = NULL, *safe = NULL;
+    uint64_t before = recovery->wish->before;
+    for (const struct generation *each = all->each; before != 0 && each < all->each + all->count;
+         each++) {
+        if (strcmp(each->cluster, chosen->cluster) != 0 || each->serial >= chosen->serial ||
+            has_left(&recovery->manifest, each))
+            continue;
+        late = each->time >= before ? each : late;
+        safe = each->time >= before ? NULL : safe ?: each;
+    }
+    if (late == NULL)
+        return true;
+    text_fail(
+        why, CODE_SETTING,
+        "a clock was wrong: the settings %s are dated before that time, but were stored after "
+        "%s, which is not. Nothing was restored; see --list, and choose with --as-of %s%s%s",
+        chosen->id, late->id, chosen->id, safe != NULL ? " or --as-of " : "",
+        safe != NULL ? safe->id : "");
+    return false;
+}
+
 static void settle(const struct recovery *recovery)
 {
     const struct place_wish *out = &recovery->wish->place;
@@ -462,6 +534,9 @@ bool recovery_choose_history(struct recovery *recovery, struct text *why)
         word = answer;
         recovery->is_exact = true;
     }
+    GENERATIONS(all);
+    gather(recovery, &all);
+    recovery->last_stamp = find_last_stamp(&all, recovery->generation.cluster);
     settle(recovery);
-    return true;
+    return recovery->is_exact || check_dates(recovery, &all, why);
 }

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes a backup job of the lost cluster, and its series, this cluster's own.
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/deletion.h"
 #include "hypervisor/manage/backup/stamp.h"
 #include "hypervisor/manage/recovery/steps.h"
+
+enum { KEEP_ALL = 1000000 };
 
 // The manifest's series of this job and VM. Without one, the first.
 static void name_series(const struct recovery *recovery, const struct backup_job *job,
@@ -16,9 +20,11 @@ static void name_series(const struct recovery *recovery, const struct backup_job
     own->number = 1;
     for (const struct lost_backup *backup = vm->backups; backup < vm->backups + vm->count;
          backup++) {
-        if (backup->is_own && strncmp(backup->series, job->settings.id, PLACE_ID_BYTES - 1) == 0 &&
+        const struct manifest_series *listed =
+            recovery_find_series(recovery, backup->source, backup->series);
+        if (listed != NULL && strncmp(backup->series, job->settings.id, PLACE_ID_BYTES - 1) == 0 &&
             strcmp(backup->source->repository.place.name, job->settings.place) == 0)
-            own->number = recovery_find_series(recovery, backup->source, backup->series)->number;
+            own->number = listed->number;
     }
     text_copy(own->vm_id, sizeof(own->vm_id), vm->id.text);
     text_copy(own->place, sizeof(own->place), job->settings.place);
@@ -79,8 +85,10 @@ static void add_once(struct paths *all, const char *text)
 static bool adopt_all(struct recovery *recovery, struct backup_job *job, struct text *why)
 {
     const struct manifest *manifest = &recovery->manifest;
+    TEXT(predecessor, NAME_MAX);
+    text_add(&predecessor, "%s@%" PRIu64, recovery->generation.cluster, recovery->last_stamp);
     if (strcmp(recovery->generation.cluster, job->record.store_id) != 0)
-        add_once(&job->state.predecessors, recovery->generation.cluster);
+        add_once(&job->state.predecessors, predecessor.bytes);
     for (size_t i = 0; i < manifest->predecessors.count; i++)
         add_once(&job->state.predecessors, manifest->predecessors.each[i]);
     if (recovery->count > 0) // this cluster's backups come after all of the lost one
@@ -124,6 +132,14 @@ static bool complete(struct recovery *recovery, struct backup_job *job, struct t
            adopt_all(recovery, job, why);
 }
 
+// Later settings may have had a longer retention, and the series still have those backups.
+static bool delay_retention(const struct recovery *recovery, struct backup_job *job)
+{
+    struct retention_policy all = backup_job_policy(job);
+    all.last = KEEP_ALL;
+    return recovery->generation.stamp < recovery->last_stamp && deletion_note_retention(job, &all);
+}
+
 // The state comes first, because a host may run the job as soon as its settings are there.
 bool recovery_take_over_job(struct recovery *recovery, struct json_object *entry, struct text *why)
 {
@@ -139,10 +155,57 @@ bool recovery_take_over_job(struct recovery *recovery, struct json_object *entry
         return false;
     job.settings.added = job.settings.changed = clock_now_s(CLOCK_REALTIME);
     follow_volumes(recovery, &job.settings);
-    if (!backup_job_make_files(&job, why) || !adopt_all(recovery, &job, why) ||
-        !backup_job_store(&job, why))
+    if (!backup_job_make_files(&job, why) || !adopt_all(recovery, &job, why))
         return false;
+    bool is_delayed = delay_retention(recovery, &job);
+    if (!backup_job_store(&job, why))
+        return false;
+    if (is_delayed)
+        recovery_tell(recovery->wish->place.warn,
+                      "the backup job %s has older settings, and so deletes nothing for %d days; "
+                      "check its retention",
+                      job.record.name, DELETION_GRACE_DAYS);
     ledger_add(recovery, backup_job_records.folder, job.record.name);
     recovery_tell(recovery->wish->place.say, "restored the backup job %s", job.record.name);
     return true;
+}
+
+// --- deletions -----------------------------------------------------------------------------------
+
+static bool withdraw(struct recovery *recovery, const struct lost_vm *vm,
+                     const struct lost_backup *backup, struct text *why)
+{
+    SERIES(series);
+    size_t count = 0;
+    bool is_marked = false;
+    if (!series_open(&series, &backup->source->repository, backup->series, false, why))
+        return false;
+    for (size_t i = 0; i < series_count(&series); i++)
+        is_marked |= deletion_due_time(series_at(&series, i)) != 0;
+    if (is_marked &&
+        !(series_lock(&series, true, why) && deletion_undo(&series, NULL, &count, why)))
+        return false;
+    if (count > 0)
+        recovery_tell(recovery->wish->place.warn,
+                      "undeleted %zu backup(s) of %s, which the lost cluster was about to remove",
+                      count, vm->former);
+    ledger_add(recovery, "undeleted", backup->series);
+    return true;
+}
+
+void recovery_withdraw_deletions(struct recovery *recovery, const struct lost_vm *vm)
+{
+    for (const struct lost_backup *backup = vm->backups; backup < vm->backups + vm->count;
+         backup++) {
+        TEXT(why, SERIES_WHY_BYTES);
+        if (!backup->is_own || backup->source->repository.type != &share_repository ||
+            backup->source->repository.place.append_only ||
+            ledger_has(recovery, "undeleted", backup->series) ||
+            withdraw(recovery, vm, backup, &why))
+            continue;
+        recovery_tell(recovery->wish->place.warn, "cannot undelete the backups of %s: %s",
+                      vm->former, why.bytes);
+        recovery->failed_count++;
+        return;
+    }
 }

@@ -48,6 +48,8 @@ static void restore_settings(struct recovery *recovery)
         wish->place.warn(why.bytes);
         recovery->failed_count++;
     }
+    for (size_t i = 0; wish->takes_over && i < recovery->count; i++)
+        recovery_withdraw_deletions(recovery, &recovery->vms[i]);
     for (size_t i = 0; wish->takes_over && i < json_length(recovery->jobs); i++) {
         struct json_object *entry = json_at(recovery->jobs, i);
         TEXT(problem, STORE_WHY_BYTES);

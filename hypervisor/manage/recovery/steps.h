@@ -42,7 +42,7 @@ struct lost_backup {
     uint64_t stamp; // never below that of an earlier one of its series
     uint64_t time;
     uint64_t restored_bytes;
-    bool is_own;            // the manifest lists its series
+    bool is_own;            // the chosen history has made its series
     bool is_deleted;        // by a user, but it is still there
     bool is_partial;        // its job excludes a disk that an active job has
     bool is_good;           // by the catalog
@@ -60,6 +60,7 @@ struct lost_vm {
     bool is_wanted;        // it is to be restored
     bool is_postponed;     // only --vm leaves it out
     bool has_whole_series; // an active one that excludes no disk
+    bool has_wrong_dates;  // they go backwards across the time of --before
     bool is_library;       // it is no VM, but the library of a volume
     bool exists;
     uint64_t restored_time; // of the backup from which this command has restored it, or 0
@@ -74,6 +75,7 @@ struct recovery {
     bool is_exact;                // as in the wish, or the user has chosen among histories
     struct generation generation; // both are zeroed if there are no settings
     struct manifest manifest;
+    uint64_t last_stamp;      // of all generations of that cluster, also later ones
     struct json_object *jobs; // the entries that were taken out of the manifest's settings
     struct paths mounted;
     struct paths from, to; // of --volume; `from` is empty for the default
@@ -101,6 +103,10 @@ const struct manifest_series *recovery_find_series(const struct recovery *recove
 
 // history.c: opens all places, and reads the manifests if there are any.
 bool recovery_choose_history(struct recovery *recovery, struct text *why);
+// Whether an earlier generation of the chosen history names the backup's series, as that of a job
+// which was removed since.
+bool recovery_has_made(const struct recovery *recovery, const struct lost_backup *backup,
+                       bool *has_made, struct text *why);
 void recovery_list_generations(const struct recovery *recovery);
 
 // ledger.c. A rehearsal and a dry run save nothing.
@@ -140,3 +146,6 @@ void recovery_note_settings(struct recovery *recovery, bool is_complete);
 
 // job_takeover.c: one of `jobs`.
 bool recovery_take_over_job(struct recovery *recovery, struct json_object *entry, struct text *why);
+// Before the jobs, which would complete them: an intruder may have begun those deletions. With
+// restic they were lost with the catalogs. It reports and counts its failure.
+void recovery_withdraw_deletions(struct recovery *recovery, const struct lost_vm *vm);

@@ -48,6 +48,20 @@ static bool identify(const struct recovery *recovery, const struct series *serie
     return persistent_id_decode(value.bytes, value.length, id);
 }
 
+static bool is_pinned(const struct recovery *recovery, const struct manifest_series *listed)
+{
+    return recovery->is_exact && listed != NULL && listed->newest[0] != '\0';
+}
+
+// Whether one of its first `count` backups is dated after the point of the recovery.
+static bool crosses_back(const struct recovery *recovery, const struct series *series, size_t count)
+{
+    bool crosses = false;
+    for (size_t i = 0; recovery->wish->before != 0 && i < count; i++)
+        crosses |= json_number(series_at(series, i), "time") >= recovery->wish->before;
+    return crosses;
+}
+
 // How many of its first backups are not later than the point of the recovery.
 static size_t count_in_time(const struct recovery *recovery, const struct series *series,
                             const struct manifest_series *listed)
@@ -56,7 +70,7 @@ static size_t count_in_time(const struct recovery *recovery, const struct series
     size_t count = series_count(series);
     if (recovery->is_exact && listed == NULL)
         return 0;
-    if (recovery->is_exact && listed->newest[0] != '\0')
+    if (is_pinned(recovery, listed))
         return (series_index_of(series, listed->newest) + 1) % (count + 1);
     while (before != 0 && count > 0 && json_number(series_at(series, count - 1), "time") >= before)
         count--;
@@ -128,6 +142,7 @@ static void add_series(struct recovery *recovery, struct source *source, const c
         vm = &recovery->vms[recovery->count++];
         *vm = (struct lost_vm){.id = id};
     }
+    vm->has_wrong_dates |= !is_pinned(recovery, listed) && crosses_back(recovery, &series, end);
     series_check(&series);
     add_backups(vm, source, &series, end, recovery->is_exact, listed);
 }
@@ -183,6 +198,9 @@ static void find_obstacle(struct lost_vm *vm, const struct paths *unread)
 {
     const struct lost_backup *best = vm->backups;
     TEXT(obstacle, SERIES_WHY_BYTES);
+    if (vm->has_wrong_dates)
+        text_add(&obstacle, "a clock was wrong, so it is not known which of its backups are from "
+                            "before that time; use --as-of, or `lunvm catalog restore`");
     for (size_t i = 0; i < unread->count && obstacle.length == 0; i++) {
         if (is_series_of(unread->each[i], vm))
             text_add(&obstacle, "its series %s cannot be read, and may have a newer backup",
@@ -200,6 +218,25 @@ static void find_obstacle(struct lost_vm *vm, const struct paths *unread)
     layout_string_set(&vm->obstacle, obstacle.length > 0 ? obstacle.bytes : NULL);
 }
 
+// A series that the manifest lacks matters only if it has the VM's newest backup.
+static bool find_own_series(const struct recovery *recovery, struct lost_vm *vm, struct text *why)
+{
+    uint64_t own_stamp = 0;
+    for (size_t i = 0; i < vm->count; i++)
+        own_stamp = MAX(own_stamp, vm->backups[i].is_own ? vm->backups[i].stamp : 0);
+    for (struct lost_backup *last = vm->backups; own_stamp != 0 && last < vm->backups + vm->count;
+         last++) {
+        bool has_made = false;
+        bool is_last = last + 1 == vm->backups + vm->count || last[1].index <= last->index;
+        if (is_last && last->stamp > own_stamp &&
+            !recovery_has_made(recovery, last, &has_made, why))
+            return false;
+        for (size_t i = 0; has_made && i <= last->index; i++)
+            (last - i)->is_own = true;
+    }
+    return true;
+}
+
 static bool survey(struct recovery *recovery, struct text *why)
 {
     CLEANUP_PATHS struct paths unread = {.count = 0};
@@ -211,6 +248,8 @@ static bool survey(struct recovery *recovery, struct text *why)
     for (struct lost_vm *vm = recovery->vms; vm < recovery->vms + recovery->count; vm++) {
         for (size_t i = 0; i < vm->count; i++)
             vm->backups[i].is_partial &= vm->has_whole_series;
+        if (!recovery->is_exact && !find_own_series(recovery, vm, why))
+            return false;
         qsort(vm->backups, vm->count, sizeof(*vm->backups), best_first);
         find_obstacle(vm, &unread);
     }

@@ -10,7 +10,7 @@
 #include "hypervisor/errors/remarks.h"
 #include "hypervisor/link/network.h"
 #include "hypervisor/manage/alerts/destination.h"
-#include "hypervisor/manage/backup/job.h"
+#include "hypervisor/manage/backup/deletion.h"
 #include "hypervisor/manage/host/cpu_cluster.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/manage/settings/saved_jobs.h"
@@ -138,10 +138,41 @@ static void pass_on(void *how, enum remark_kind kind, int code, const char *sent
     ((const struct archive_restoring *)how)->say(sentence);
 }
 
+// An older file may have a lower retention, which waits as if a user had set it. `lowered` gets the
+// names of those jobs.
+static void guard_backups(struct json_object *file, struct paths *lowered)
+{
+    for (unsigned i = 0; i < json_count(file, "settings"); i++) {
+        struct json_object *entry = json_element(file, "settings", i);
+        BACKUP_JOB(job);
+        bool is_lower;
+        if (strcmp(json_text(entry, "kind"), backup_job_records.folder) != 0)
+            continue;
+        struct json_object *guarded = deletion_guard_restore(
+            &job, json_text(entry, "name"), json_object_object_get(entry, "value"), &is_lower);
+        if (guarded != NULL)
+            json_object_object_add(entry, "value", guarded);
+        if (is_lower)
+            paths_add(lowered, json_text(entry, "name"));
+    }
+}
+
+static void announce_lowered(const struct paths *lowered, const struct archive_restoring *how)
+{
+    for (size_t i = 0; i < lowered->count; i++) {
+        BACKUP_JOB(job);
+        TEXT(said, STORE_WHY_BYTES);
+        if (backup_job_load(&job, lowered->each[i], &said))
+            deletion_announce_retention(&job, &said);
+        how->say(said.bytes);
+    }
+}
+
 bool settings_restore(const char *path, struct json_object *file,
                       const struct archive_restoring *how, bool skips_ha, struct text *why)
 {
     CLEANUP_JSON struct json_object *present = json_object_new_object();
+    CLEANUP_PATHS struct paths lowered = {.count = 0};
     const struct remarks remarks = {pass_on, (void *)how};
     struct restoring restoring = {.remarks = &remarks, .keeps_jobs = how->keeps_jobs};
     TEXT(ignored, 1); // what cannot be read is not changed, and is reported then
@@ -150,8 +181,10 @@ bool settings_restore(const char *path, struct json_object *file,
     saved_jobs_collect(present, &ignored);
     if (!skips_ha)
         saved_protection_collect(present, &ignored);
+    guard_backups(file, &lowered);
     if (!archive_restore(path, file, present, how, why))
         return false;
+    announce_lowered(&lowered, how);
     struct json_object *others = json_object_object_get(file, ARCHIVE_OTHERS);
     saved_jobs_restore(others, &restoring);
     if (!skips_ha)

@@ -285,12 +285,9 @@ static void set_defaults(struct job_settings *job, uint64_t now)
 
 static void announce_lower(const struct backup_job *job)
 {
-    TEXT(detail, EVENT_MESSAGE_BYTES);
-    text_add(&detail, "its former retention applies for %d more days, in which you can set it back",
-             DELETION_GRACE_DAYS);
-    tool_say("%s: %s", job->record.name, detail.bytes);
-    backup_job_post(job, EVENT_WARNING, "backup.deleted", "may keep fewer backups now; ",
-                    detail.bytes);
+    TEXT(said, EVENT_MESSAGE_BYTES);
+    deletion_announce_retention(job, &said);
+    tool_say("%s", said.bytes);
 }
 
 int work_job_change(const struct cli_call *call)

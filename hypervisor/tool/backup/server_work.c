@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lunvm catalog expire` and `set-aside`, which run on the backup server.
+#include <ctype.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -24,6 +25,14 @@ static bool take_policy(const struct cli_call *call, struct expiry_wish *wish, s
     const char *within = cli_value(call, "keep-within");
     if (within == NULL || within[strspn(within, " 0123456789")] == '\0') {
         text_add(why, "give --keep-within with a unit (example: 30d)");
+        return false;
+    }
+    for (const char *unit = within; (unit = strchr(unit, 'm')) != NULL; unit++) {
+        if (isalpha((unsigned char)unit[1]))
+            continue;
+        text_add(why,
+                 "invalid --keep-within '%.60s': m is a month to restic; give days (example: 180d)",
+                 within);
         return false;
     }
     bool is_good = value_parse_duration(within, &age, &wish->age_s, why);

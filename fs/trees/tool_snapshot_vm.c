@@ -166,16 +166,16 @@ static int stage_given(const struct tool_directory *staged, const char *text)
                : stage_record(staged->fd, DESCRIPTION, given);
 }
 
-static bool has_like(struct json_object *disks, struct json_object *disk)
+static bool has_file(struct json_object *disks, struct json_object *disk)
 {
     bool has = false;
     for (size_t i = 0; i < json_length(disks); i++)
-        has |= strcmp(json_text(json_at(disks, i), "id"), json_text(disk, "id")) == 0 ||
-               strcmp(json_text(json_at(disks, i), "file"), json_text(disk, "file")) == 0;
+        has |= strcmp(json_text(json_at(disks, i), "file"), json_text(disk, "file")) == 0;
     return has;
 }
 
 // The disks that the VM has got since the snapshot stay its own, with their IDs and serial numbers.
+// So does the new file of one that was moved, to which lunvm then gives another ID.
 // A damaged description has none to keep, and the revert is what repairs it. 0 or -errno.
 static int keep_later_disks(const struct tool_directory *directory,
                             const struct tool_directory *staged)
@@ -195,7 +195,7 @@ static int keep_later_disks(const struct tool_directory *directory,
     }
     size_t count = json_length(disks);
     for (unsigned i = 0; i < json_count(present, "disks"); i++) {
-        if (!has_like(disks, json_element(present, "disks", i)))
+        if (!has_file(disks, json_element(present, "disks", i)))
             json_object_array_add(disks, json_object_get(json_element(present, "disks", i)));
     }
     return json_length(disks) > count ? stage_record(staged->fd, DESCRIPTION, then) : 0;

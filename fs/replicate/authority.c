@@ -95,6 +95,15 @@ bool authority_is_unconfirmed(struct json_object *listed, const char *era)
     return can_be_replaced(listed) && has_been_away(listed, json_text(listed, "contact"), era);
 }
 
+bool authority_expects_replica(const struct replicated *source)
+{
+    char era[AUTHORITY_ERA_BYTES];
+    if (!can_be_replaced(source->record) || *json_text(source->record, "state") == '\0')
+        return false;
+    authority_find_era(source->volume.name, false, era);
+    return has_been_away(source->record, replicated_contact(&source->control).bytes, era);
+}
+
 // --- asking --------------------------------------------------------------------------------------
 
 // sshd drops connections while many are new, as when all VMs start at once. And each VM of a plan
@@ -156,7 +165,9 @@ static const char *judge(const struct replicated *source, enum authority_word wo
         text_add(reason, "%s has been made primary in place of %s", target, source->path);
         return "replaced";
     }
-    if (answer != NULL) {
+    // A replica that is gone may have been promoted, and then renamed or taken out of replication.
+    if (answer != NULL && (strcmp(json_text(answer, "role"), ROLE_REPLICA) == 0 ||
+                           *json_text(source->record, "state") == '\0')) {
         set_contact(source, era);
         json_add_number(
             result, "state_time",
@@ -171,8 +182,12 @@ static const char *judge(const struct replicated *source, enum authority_word wo
     }
     if (!is_away)
         set_contact(source, era);
-    text_add(reason, "%s may have been made primary%s, and does not answer (%s)", target,
-             is_away ? " while this site was down" : "", problem.bytes);
+    text_add(reason, "%s may have been made primary%s, and ", target,
+             is_away ? " while this site was down" : "");
+    if (answer != NULL)
+        text_add(reason, "is no replica any more");
+    else
+        text_add(reason, "does not answer (%s)", problem.bytes);
     return is_away ? "wait" : "doubt";
 }
 

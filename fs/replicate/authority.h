@@ -23,6 +23,10 @@ void authority_find_era(const char *mount, bool records, char era[AUTHORITY_ERA_
 // Of a record of replicated_list: only an answer or a person can let its directory be used.
 bool authority_is_unconfirmed(struct json_object *listed, const char *era);
 
+// Whether it has sent a state, and has been down since the last answer. It must then not make a new
+// replica, whose answer would pass for a confirmation.
+bool authority_expects_replica(const struct replicated *source);
+
 // Each is best effort. This site is the only primary:
 void authority_confirm(const struct replicated *source);
 // Asks the other site, and records the answer.

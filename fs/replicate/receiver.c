@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -117,6 +118,22 @@ static bool keep_foreign_state(struct replicated *target, const char *state)
     return tool_tree_sync(&target->snapshots, target->why);
 }
 
+// They would leave with the folder's files, and take the states along that must be kept (rule 126).
+static bool check_no_replicas_below(const struct receiver *receiver)
+{
+    const struct replicated *target = receiver->target;
+    CLEANUP_JSON struct json_object *records = replicated_list(target->volume.name, target->why);
+    for (size_t i = 0; i < json_length(records); i++) {
+        struct json_object *record = json_at(records, i);
+        const char *directory = json_text(record, "directory");
+        if (strcmp(directory, target->path) != 0 && path_is_below(directory, target->path) &&
+            !replicated_is_astray(record) &&
+            (receiver->below != NULL || strcmp(json_text(record, "role"), ROLE_REPLICA) == 0))
+            return replicated_refuse(target, "it contains the replicated directory %s", directory);
+    }
+    return records != NULL;
+}
+
 // Rule: without the administrator's word, only an empty directory or a replica of the same source
 // takes a state.
 static bool admit(struct receiver *receiver)
@@ -146,6 +163,8 @@ static bool admit(struct receiver *receiver)
         return replicated_refuse(target, "it is %s; `lunfs replicate run --overwrite` replaces it",
                                  is_replica ? "a replica of another source"
                                             : "primary, and may have changes of its own");
+    if (has_files && !check_no_replicas_below(receiver))
+        return false;
     if (has_files && !json_flag(receiver->hello, "ignore_vms") && !roles_check_users(target))
         return false;
     if (has_files && !roles_demote_keeping(target))
@@ -386,6 +405,22 @@ static bool receive_states(struct receiver *receiver)
     return false;
 }
 
+// Rule 130. It looks without creating anything.
+static bool check_has_role(struct receiver *receiver)
+{
+    struct replicated *target = receiver->target;
+    REPLICATED(seen, target->why);
+    receiver->target = &seen;
+    bool has_role =
+        open_target(receiver, false, true) &&
+        (!replicated_is(&seen, ROLE_NONE) ||
+         replicated_refuse(&seen, "it is no replica any more, and may have been promoted "
+                                  "while the source was down; if not, run `lunfs "
+                                  "replicate check --force` at the source"));
+    receiver->target = target;
+    return has_role;
+}
+
 static bool converse(struct receiver *receiver)
 {
     struct replicated *target = receiver->target;
@@ -401,6 +436,8 @@ static bool converse(struct receiver *receiver)
         return open_target(receiver, false, true) && answer(receiver);
     if (!sends && strcmp(request, "promote") != 0)
         return wire_refuse(&receiver->wire, "unknown request");
+    if (sends && json_flag(receiver->hello, "expects_replica") && !check_has_role(receiver))
+        return false;
     if (!open_target(receiver, sends, false) || !replicated_lock(target, REPLICATED_LOCK_WAIT_S) ||
         !roles_recover(target))
         return false;

@@ -279,8 +279,10 @@ static bool begin_promotion(struct replicated *replicated, const char *state, bo
     replicated_set(replicated, "state", state);
     replicated_set(replicated, "promoted", state);
     replicated_set(replicated, "incoming", NULL);
+    // A source that takes its handover back has replaced nobody, and must keep asking (rule 130).
+    json_add_flag(replicated->record, "forced",
+                  is_forced && *json_text(replicated->record, "handover") == '\0');
     replicated_set(replicated, "handover", NULL);
-    json_add_flag(replicated->record, "forced", is_forced);
     return replicated_save(replicated);
 }
 

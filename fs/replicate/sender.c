@@ -157,6 +157,8 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
     json_add_flag(hello, "seed", transfer->seeds);
     json_add_flag(hello, "overwrite", transfer->overwrites);
     json_add_flag(hello, "ignore_vms", transfer->ignores_vms);
+    json_add_flag(hello, "expects_replica",
+                  !transfer->overwrites && !transfer->seeds && authority_expects_replica(source));
     if (!remote_open(&remote, source, "send", hello)) {
         transfer->was_refused = remote.wire.has_heard_error;
         return false;

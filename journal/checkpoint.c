@@ -106,13 +106,18 @@ static void drop_records_before(struct journal *journal, uint64_t position)
     }
 }
 
+// To both copies, because either may be lost later. An old tail would lead replay to records that
+// were overwritten, or to images whose locks have gone without a retire record (rule 133).
 static int write_tail(struct journal *journal)
 {
+    int result = 0;
     journal->header.version_max = journal->config.clock->now;
-    journal->counts.header_write_count++;
-    int result = journal_header_write(&journal->config, &journal->header, journal->header_buffer);
-    if (result == 0 && !journal->is_failed)
-        result = journal_barrier_flush(&journal->barrier);
+    for (int copy = 0; copy < JOURNAL_HEADER_COPIES && result == 0 && !journal->is_failed; copy++) {
+        journal->counts.header_write_count++;
+        result = journal_header_write(&journal->config, &journal->header, journal->header_buffer);
+        if (result == 0 && !journal->is_failed)
+            result = journal_barrier_flush(&journal->barrier);
+    }
     if (result < 0)
         journal_fail(journal, result, "the header");
     return journal->is_failed ? -ERROR_JOURNAL_FAILED : 0;

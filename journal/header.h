@@ -7,8 +7,8 @@
 //                 2 ...    the ring
 //
 // The copies are written in turn, each with the next generation, so a torn write leaves the other
-// one, which is the state before. Space that only the older copy's tail still covers is not
-// overwritten before the newer copy is durable.
+// one, which is the state before. A new state or tail takes effect only when it is durable in both,
+// so either copy is enough. (Release 0.4.0 writes a new tail to one.)
 #pragma once
 
 #include <stdbool.h>

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/error.h"
@@ -27,10 +28,10 @@ static bool verify_copy(const struct journal_config *config, uint32_t copy, cons
 int journal_header_read(const struct journal_config *config, struct journal_header *header)
 {
     CLEANUP_FREE uint8_t *bytes = block_buffer_new((size_t)JOURNAL_HEADER_COPIES * BLOCK_BYTES);
-    int result = block_device_read(config->device, config->environment->scheduler,
-                                   config->start_block * BLOCK_BYTES, bytes,
-                                   (size_t)JOURNAL_HEADER_COPIES * BLOCK_BYTES);
-    if (result < 0) {
+    bool is_lost[JOURNAL_HEADER_COPIES];
+    int result = medium_read(config->device, config->environment->scheduler, config->start_block,
+                             JOURNAL_HEADER_COPIES, bytes, is_lost);
+    if (result < 0 && result != -ERROR_BLOCK_UNREADABLE) {
         log_error(config->log, -result, "journal %u: header at block %" PRIu64 ": read failed: %s",
                   config->slot, config->start_block, error_text(result));
         return result;
@@ -38,7 +39,11 @@ int journal_header_read(const struct journal_config *config, struct journal_head
     bool is_found = false;
     for (uint32_t copy = 0; copy < JOURNAL_HEADER_COPIES; copy++) {
         struct journal_header found;
-        if (!verify_copy(config, copy, bytes + (size_t)copy * BLOCK_BYTES, &found))
+        if (is_lost[copy])
+            log_line(config->log, LOG_LEVEL_WARNING, ERROR_BLOCK_UNREADABLE,
+                     "journal %u: header copy at block %" PRIu64 ": %s", config->slot,
+                     config->start_block + copy, error_text(result));
+        if (is_lost[copy] || !verify_copy(config, copy, bytes + (size_t)copy * BLOCK_BYTES, &found))
             continue;
         if (!is_found || found.generation > header->generation)
             *header = found;

@@ -3,6 +3,7 @@
 // depend on free space in the pool. mkfs does not, because most slots are never used.
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
@@ -58,10 +59,11 @@ void journal_provision(const struct journal_config *config)
 {
     CLEANUP_FREE uint8_t *buffer = block_buffer_new((size_t)PIECE_BLOCKS * BLOCK_BYTES);
     uint64_t last = config->start_block + config->block_count - 1;
-    int result = block_device_read(config->device, config->environment->scheduler,
-                                   last * BLOCK_BYTES, buffer, BLOCK_BYTES);
+    int result = medium_read(config->device, config->environment->scheduler, last, 1, buffer, NULL);
     if (result == 0 && !is_zero(buffer))
         return;
+    if (result == -ERROR_BLOCK_UNREADABLE)
+        result = 0;
     memset(buffer, FILLER, (size_t)PIECE_BLOCKS * BLOCK_BYTES);
     for (uint32_t block = JOURNAL_HEADER_COPIES; block < config->block_count && result == 0;
          block += PIECE_BLOCKS) {

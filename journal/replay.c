@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
@@ -51,6 +52,22 @@ static uint8_t *batch_bytes(const struct journal_chunk *chunk, size_t index)
 
 // --- reading a batch -----------------------------------------------------------------------------
 
+// A block in place that is lost reads as an invalid one, which its image then replaces.
+static int read_singly(struct replay *replay, const struct journal_image *images, size_t count,
+                       bool with_places)
+{
+    const struct journal_config *config = &replay->configs[0];
+    for (size_t i = 0; i < count; i++) {
+        int result = journal_scan_read(replay->configs, &images[i], batch_bytes(replay->images, i));
+        if (result == 0 && with_places)
+            result = medium_read(config->device, config->environment->scheduler, images[i].address,
+                                 1, batch_bytes(replay->places, i), NULL);
+        if (result < 0 && result != -ERROR_BLOCK_UNREADABLE)
+            return result;
+    }
+    return 0;
+}
+
 static int read_batch(struct replay *replay, const struct journal_image *images, size_t count,
                       bool with_places)
 {
@@ -65,6 +82,8 @@ static int read_batch(struct replay *replay, const struct journal_image *images,
                               1, batch_bytes(replay->places, i));
     }
     int result = journal_io_wait(&group);
+    if (medium_is_suspected(result))
+        result = read_singly(replay, images, count, with_places);
     if (result < 0)
         log_error(config->log, -result, "replay: reading failed near block %" PRIu64 ": %s",
                   images[0].address, error_text(result));

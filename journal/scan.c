@@ -3,10 +3,15 @@
 // Where the chain ends the log ends; but a record whose header continues the chain and whose image
 // is damaged, with a valid record behind it, is not the end: the next record was submitted only
 // when this one was durable, so the medium has lost something.
+//
+// An unreadable block is never the end either (rule 133). A record's header that cannot be read may
+// be that of a commit, so the scan fails. An unreadable image does no harm if replay does not need
+// it, or if the block in place is a copy of it.
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/crc32c.h"
@@ -24,8 +29,10 @@ struct log_reader {
     struct journal_identity identity;
     struct journal_chunk *window;
     uint64_t window_start;
-    uint32_t window_count;     // blocks; 0: nothing is loaded
-    uint32_t window_count_max; // of the next one
+    uint32_t window_count;              // blocks; 0: nothing is loaded
+    uint32_t window_count_max;          // of the next one
+    bool is_lost[JOURNAL_CHUNK_BLOCKS]; // in the window
+    bool has_lost_image;
 };
 
 // A record whose header blocks were verified; `header` is malloc'ed.
@@ -56,15 +63,14 @@ static int load_window(struct log_reader *reader, uint64_t position)
         reader->window_count_max *= 2;
     struct journal_span spans[2];
     uint32_t span_count = journal_ring_spans(&reader->ring, position, count, spans);
-    struct journal_io_group group;
-    journal_io_init(&group, reader->config->device, reader->config->environment->scheduler);
-    uint8_t *bytes = reader->window->bytes;
-    for (uint32_t i = 0; i < span_count; i++) {
-        journal_io_submit(&group, &reader->window->requests[i], BLOCK_READ, spans[i].block,
-                          spans[i].block_count, bytes);
-        bytes += (size_t)spans[i].block_count * BLOCK_BYTES;
+    int result = 0;
+    for (size_t i = 0, done = 0; i < span_count && result == 0; done += spans[i++].block_count) {
+        result = medium_read(reader->config->device, reader->config->environment->scheduler,
+                             spans[i].block, spans[i].block_count,
+                             reader->window->bytes + done * BLOCK_BYTES, reader->is_lost + done);
+        if (result == -ERROR_BLOCK_UNREADABLE)
+            result = 0;
     }
-    int result = journal_io_wait(&group);
     reader->window_start = position;
     reader->window_count = result == 0 ? count : 0;
     if (result < 0)
@@ -84,7 +90,22 @@ static const uint8_t *read_block(struct log_reader *reader, uint64_t position, i
         if (*result < 0)
             return NULL;
     }
-    return reader->window->bytes + (size_t)(position - reader->window_start) * BLOCK_BYTES;
+    size_t index = (size_t)(position - reader->window_start);
+    *result = reader->is_lost[index] ? -ERROR_BLOCK_UNREADABLE : 0;
+    return *result == 0 ? reader->window->bytes + index * BLOCK_BYTES : NULL;
+}
+
+static const uint8_t *read_header_block(struct log_reader *reader, uint64_t position, int *result)
+{
+    const uint8_t *block = read_block(reader, position, result);
+    if (*result != -ERROR_BLOCK_UNREADABLE)
+        return block;
+    log_error(reader->config->log, ERROR_JOURNAL_RECORD,
+              "journal %u: block %" PRIu64 " may begin a committed record, but %s",
+              reader->config->slot, journal_ring_block(&reader->ring, position),
+              error_text(*result));
+    *result = -ERROR_JOURNAL_RECORD;
+    return NULL;
 }
 
 // --- records -------------------------------------------------------------------------------------
@@ -96,7 +117,7 @@ static int copy_header(struct log_reader *reader, uint64_t position, struct foun
     found->header = malloc((size_t)count * BLOCK_BYTES);
     CHECK(found->header != NULL);
     for (uint32_t i = 0; i < count; i++) {
-        const uint8_t *block = read_block(reader, position + i, &result);
+        const uint8_t *block = read_header_block(reader, position + i, &result);
         if (block == NULL)
             return result;
         memcpy(found->header + (size_t)i * BLOCK_BYTES, block, BLOCK_BYTES);
@@ -112,7 +133,7 @@ static int find_record(struct log_reader *reader, uint64_t position, uint64_t se
     *found = (struct found_record){0};
     if (position == log_end(reader))
         return 0;
-    const uint8_t *block = read_block(reader, position, &result);
+    const uint8_t *block = read_header_block(reader, position, &result);
     if (block == NULL)
         return result;
     uint32_t left = (uint32_t)(log_end(reader) - position);
@@ -126,7 +147,7 @@ static int find_record(struct log_reader *reader, uint64_t position, uint64_t se
                                  &found->chain_after);
 }
 
-// 1 if all images of the record are whole, 0 if not, or -errno.
+// 1 if all readable images of the record are whole, 0 if not, or -errno.
 static int check_images(struct log_reader *reader, const struct found_record *found)
 {
     uint64_t first = found->head.position + found->head.header_block_count;
@@ -134,9 +155,11 @@ static int check_images(struct log_reader *reader, const struct found_record *fo
     for (uint32_t i = 0; i < found->head.image_count; i++) {
         struct journal_tag tag = journal_record_tag(found->header, &found->head, i);
         const uint8_t *block = read_block(reader, first + i, &result);
-        if (block == NULL)
+        if (result == -ERROR_BLOCK_UNREADABLE)
+            reader->has_lost_image = true;
+        else if (block == NULL)
             return result;
-        if (crc32c(0, block, BLOCK_BYTES) != tag.checksum)
+        else if (crc32c(0, block, BLOCK_BYTES) != tag.checksum)
             return 0;
         if (i % IMAGES_BEFORE_PAUSE == IMAGES_BEFORE_PAUSE - 1)
             journal_pause(reader->config->environment->scheduler);
@@ -237,7 +260,8 @@ static int scan_records(struct log_reader *reader, const struct journal_header *
 }
 
 static int scan_log(const struct journal_config *config, const struct journal_header *header,
-                    uint32_t journal, struct journal_plan *plan, struct journal_scan *scan)
+                    uint32_t journal, struct journal_plan *plan, struct journal_scan *scan,
+                    bool *has_lost_image)
 {
     struct journal_pool pool;
     journal_pool_init(&pool);
@@ -249,13 +273,14 @@ static int scan_log(const struct journal_config *config, const struct journal_he
         .window_count_max = FIRST_WINDOW_BLOCKS,
     };
     int result = scan_records(&reader, header, journal, plan, scan);
+    *has_lost_image |= reader.has_lost_image;
     journal_pool_put_chunk(&pool, reader.window);
     journal_pool_deinit(&pool);
     return result;
 }
 
 static int scan_journal(const struct journal_config *config, uint32_t journal,
-                        struct journal_plan *plan, struct journal_scan *scan)
+                        struct journal_plan *plan, struct journal_scan *scan, bool *has_lost_image)
 {
     struct journal_header header;
     int result = journal_header_read(config, &header);
@@ -267,7 +292,7 @@ static int scan_journal(const struct journal_config *config, uint32_t journal,
     if (header.state == JOURNAL_STATE_CLEAN)
         return 0;
     scan->dirty_count++;
-    return scan_log(config, &header, journal, plan, scan);
+    return scan_log(config, &header, journal, plan, scan, has_lost_image);
 }
 
 static void take_images(struct journal_plan *plan, struct scheduler *scheduler,
@@ -285,28 +310,68 @@ static void take_images(struct journal_plan *plan, struct scheduler *scheduler,
     }
 }
 
+static int read_image(const struct journal_config *config, const struct journal_image *image,
+                      uint8_t *buffer)
+{
+    int result =
+        medium_read(config->device, config->environment->scheduler, image->block, 1, buffer, NULL);
+    if (result < 0)
+        return result;
+    return crc32c(0, buffer, BLOCK_BYTES) == image->checksum ? 0 : -ERROR_JOURNAL_RECORD;
+}
+
+// If the image is lost, it is read from its place from now on.
+static int use_copy_if_lost(const struct journal_config *config, struct journal_image *image,
+                            uint8_t *buffer)
+{
+    uint64_t in_log = image->block, owner, version;
+    int result = read_image(config, image, buffer);
+    if (result != -ERROR_BLOCK_UNREADABLE)
+        return result;
+    image->block = image->address;
+    result = read_image(config, image, buffer);
+    if (result < 0 && !error_is_check(result))
+        return result;
+    if (result == 0 &&
+        config->callbacks->inspect(config->context, buffer, image->address, &owner, &version) &&
+        version == image->version)
+        return 0;
+    log_error(config->log, ERROR_JOURNAL_RECORD,
+              "journal %u: block %" PRIu64 " has the only image of block %" PRIu64 ", but %s",
+              config->slot, in_log, image->address, error_text(-ERROR_BLOCK_UNREADABLE));
+    return -ERROR_JOURNAL_RECORD;
+}
+
+static int replace_lost_images(const struct journal_config *configs, struct journal_scan *scan)
+{
+    CLEANUP_FREE uint8_t *buffer = block_buffer_new(BLOCK_BYTES);
+    int result = 0;
+    for (size_t i = 0; i < scan->image_count && result == 0; i++)
+        result = use_copy_if_lost(&configs[scan->images[i].journal], &scan->images[i], buffer);
+    if (result < 0)
+        journal_scan_deinit(scan);
+    return result;
+}
+
 int journal_scan(const struct journal_config *configs, size_t count, struct journal_scan *scan)
 {
     *scan = (struct journal_scan){0};
     struct journal_plan *plan = journal_plan_new();
+    bool has_lost_image = false;
     int result = 0;
     for (uint32_t i = 0; i < count && result == 0; i++)
-        result = scan_journal(&configs[i], i, plan, scan);
+        result = scan_journal(&configs[i], i, plan, scan, &has_lost_image);
     if (result == 0 && count > 0)
         take_images(plan, configs[0].environment->scheduler, scan);
     journal_plan_free(plan);
-    return result;
+    return result == 0 && has_lost_image ? replace_lost_images(configs, scan) : result;
 }
 
 int journal_scan_read(const struct journal_config *configs, const struct journal_image *image,
                       uint8_t *buffer)
 {
-    const struct journal_config *config = &configs[image->journal];
-    int result = block_device_read(config->device, config->environment->scheduler,
-                                   image->block * BLOCK_BYTES, buffer, BLOCK_BYTES);
-    if (result < 0)
-        return result;
-    return crc32c(0, buffer, BLOCK_BYTES) == image->checksum ? 0 : -ERROR_JOURNAL_RECORD;
+    int result = read_image(&configs[image->journal], image, buffer);
+    return result == -ERROR_BLOCK_UNREADABLE ? -ERROR_JOURNAL_RECORD : result;
 }
 
 void journal_scan_deinit(struct journal_scan *scan)

@@ -10,7 +10,7 @@ FUZZ_block   := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/format_map.c fs/format/for
                 fs/cluster/fencing/heartbeat_block.c journal/header.c mkfs/geometry.c
 FUZZ_journal := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/journal_format.c journal/ring.c journal/header.c \
                 journal/record.c journal/plan.c journal/io.c journal/header_store.c journal/scan.c \
-                journal/replay.c base/block/block_device.c base/runtime/coroutine.c base/runtime/environment.c \
+                journal/replay.c base/block/block_device.c base/block/medium.c base/runtime/coroutine.c base/runtime/environment.c \
                 base/runtime/environment_tool.c base/log.c base/escape.c
 FUZZ_lock_message := $(FUZZ_BASE) base/siphash.c $(wildcard dlm/*.c)
 FUZZ_membership   := $(FUZZ_BASE) $(filter fs/cluster/membership/%,$(PURE)) \

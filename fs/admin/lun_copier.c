@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/block/block_device.h"
+#include "base/block/medium.h"
 #include "base/block/write_log.h"
 #include "base/error.h"
 #include "base/memory.h"
@@ -71,10 +72,13 @@ static int copy_piece(const struct piece *piece)
     uint8_t *here = block_buffer_new(piece->count * BLOCK_BYTES);
     uint8_t *there = block_buffer_new(piece->count * BLOCK_BYTES);
     int result = transfer(piece, false, false, here);
-    if (result == 0)
+    if (result == 0) {
         result = transfer(piece, false, true, there);
-    if (result == 0 && memcmp(here, there, piece->count * BLOCK_BYTES) != 0)
-        result = write_other(piece, here, there);
+        // The copy repairs a lost sector of the other LUN.
+        if (medium_is_suspected(result) ||
+            (result == 0 && memcmp(here, there, piece->count * BLOCK_BYTES) != 0))
+            result = write_other(piece, here, there);
+    }
     free(here);
     free(there);
     return result;

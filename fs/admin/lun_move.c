@@ -45,8 +45,9 @@ static int must_stop(const struct move *move)
 static int survey(struct volume *volume, struct slot_survey *survey)
 {
     uint64_t block;
-    return slot_survey_read(survey, volume->recovery_device, volume->scheduler, &volume->geometry,
-                            &block);
+    int result = slot_survey_read(survey, volume->recovery_device, volume->scheduler,
+                                  &volume->geometry, &block);
+    return result != 0 ? result : slot_survey_check_members(survey, volume);
 }
 
 // -EAGAIN: somebody's last LUN is another one; -EINPROGRESS: of somebody who joins.

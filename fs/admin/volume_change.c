@@ -125,8 +125,7 @@ static int find_laggard(struct volume *volume, const struct lun_sight *wanted,
     int result = 0;
     for (uint32_t slot = 0; slot < volume->geometry.slot_count && result == 0; slot++) {
         struct heartbeat_content heartbeat;
-        result = slot_read_heartbeat(volume->device, volume->scheduler, &volume->geometry, slot,
-                                     buffer, &heartbeat);
+        result = slot_read_user(volume, slot, buffer, &heartbeat);
         if (result != 0 || heartbeat.state == HEARTBEAT_FREE || sees(&heartbeat.sight, wanted))
             continue;
         memcpy(laggard->node_name, heartbeat.node_name, sizeof(laggard->node_name));

@@ -57,8 +57,7 @@ static int check_nodes(struct volume *volume)
     CLEANUP_FREE uint8_t *buffer = block_buffer_new(BLOCK_BYTES);
     for (uint32_t slot = 0; slot < volume->geometry.slot_count; slot++) {
         struct heartbeat_content heartbeat;
-        int result = slot_read_heartbeat(volume->device, volume->scheduler, &volume->geometry, slot,
-                                         buffer, &heartbeat);
+        int result = slot_read_user(volume, slot, buffer, &heartbeat);
         if (result != 0)
             return result;
         if (heartbeat.state == HEARTBEAT_FREE || !heartbeat.is_of_old_release ||

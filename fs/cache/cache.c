@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/block/block_device.h"
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "base/hash_limit.h"
@@ -397,8 +398,8 @@ static int read_bytes(struct cache *cache, const struct cache_identity *identity
 {
     if (is_beyond(cache, identity->address))
         return -ERROR_BLOCK_RANGE;
-    int result = block_device_read(cache->config.device, cache->config.scheduler,
-                                   identity->address * BLOCK_BYTES, bytes, BLOCK_BYTES);
+    int result = medium_read(cache->config.device, cache->config.scheduler, identity->address, 1,
+                             bytes, NULL);
     return result != 0 ? result : verify(cache, identity, bytes);
 }
 
@@ -410,7 +411,7 @@ static void log_failure(struct cache *cache, const struct cache_identity *identi
         log_error(cache->config.log, 0, "block %llu of owner %llu: %s",
                   (unsigned long long)identity->address, (unsigned long long)identity->owner,
                   error_text(result));
-    else if (result == -ERROR_BLOCK_RANGE)
+    else if (result == -ERROR_BLOCK_RANGE || result == -ERROR_BLOCK_UNREADABLE)
         cache_report_damage(cache, result, "block %llu of owner %llu: %s",
                             (unsigned long long)identity->address,
                             (unsigned long long)identity->owner, error_text(result));
@@ -556,7 +557,7 @@ bool cache_contradicts(struct cache *cache, const struct cache_identity *identit
 int cache_read_unlocked(struct cache *cache, const struct cache_identity *identity, void *buffer)
 {
     int result = read_bytes(cache, identity, buffer);
-    if (error_is_check(result))
+    if (error_is_check(result) && result != -ERROR_BLOCK_UNREADABLE)
         result = read_bytes(cache, identity, buffer);
     return result;
 }

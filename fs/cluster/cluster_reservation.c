@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/error.h"
 #include "base/sabotage.h"
 #include "base/text.h"
@@ -75,7 +76,7 @@ static bool serves_reads(struct cluster *cluster)
     int result = block_device_read(cluster->config.device, cluster->config.environment->scheduler,
                                    0, block, BLOCK_BYTES);
     free(block);
-    return result == 0;
+    return result == 0 || medium_is_suspected(result);
 }
 
 // Waits out transient errors, and returns -ETIMEDOUT after the stall timeout. Some targets and

@@ -31,11 +31,13 @@ static int look(const struct slot_takeover *takeover, struct watches *watches, u
     return watch->change_count == 0 ? 0 : -ERROR_CLAIM_HELD;
 }
 
-static int look_at_all(const struct slot_takeover *takeover, struct watches *watches,
-                       bool *all_silent)
+static int look_at_all(const struct slot_takeover *takeover, const struct slot_survey *survey,
+                       struct watches *watches, bool *all_silent)
 {
     *all_silent = true;
     for (uint32_t slot = 0; slot < takeover->geometry->slot_count; slot++) {
+        if (survey->slots[slot].is_unreadable)
+            continue;
         int result = look(takeover, watches, slot);
         if (result != 0)
             return result;
@@ -47,26 +49,32 @@ static int look_at_all(const struct slot_takeover *takeover, struct watches *wat
     return 0;
 }
 
-static int watch_until_silent(const struct slot_takeover *takeover, struct watches *watches)
+static int watch_until_silent(const struct slot_takeover *takeover,
+                              const struct slot_survey *survey, struct watches *watches)
 {
     for (;;) {
         bool all_silent;
         int result = takeover->keep_claim != NULL ? takeover->keep_claim(takeover->context) : 0;
         if (result == 0)
-            result = look_at_all(takeover, watches, &all_silent);
+            result = look_at_all(takeover, survey, watches, &all_silent);
         if (result != 0 || all_silent)
             return result;
         takeover->clock.wait_ns(takeover->clock.context, takeover->lease.beat_ns);
     }
 }
 
+// The slot count if no slot can be read.
 static uint32_t choose(const struct slot_takeover *takeover, const struct slot_survey *survey)
 {
+    uint32_t first = survey->slot_count;
     for (uint32_t slot = 0; slot < survey->slot_count; slot++) {
+        if (survey->slots[slot].is_unreadable)
+            continue;
         if (survey->slots[slot].heartbeat.node_id == takeover->node_id)
             return slot;
+        first = slot < first ? slot : first;
     }
-    return 0;
+    return first;
 }
 
 // The slot's owner may only be stalled. Without a note it could renew its lease after the last
@@ -101,16 +109,18 @@ int slot_takeover_wait(const struct slot_takeover *takeover, const struct slot_s
 {
     if (!takeover->is_fenced && !takeover->bounds_are_checked && has_unbounded(takeover, survey))
         return -ERROR_CLAIM_UNBOUNDED;
+    uint32_t chosen = choose(takeover, survey);
+    if (chosen == survey->slot_count)
+        return -ERROR_SLOT_UNREADABLE;
     struct watches *watches = calloc(1, sizeof(*watches));
     if (watches == NULL)
         return -ENOMEM;
     for (uint32_t i = 0; i < FORMAT_SLOT_COUNT_MAX; i++)
         lease_watch_init(&watches->slots[i]);
     watches->buffer = block_buffer_new(BLOCK_BYTES);
-    uint32_t chosen = choose(takeover, survey);
     int result = write_note(takeover, survey, chosen, watches->buffer);
     if (result == 0)
-        result = watch_until_silent(takeover, watches);
+        result = watch_until_silent(takeover, survey, watches);
     free(watches->buffer);
     free(watches);
     if (result == 0)

@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/block/block_device.h"
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/error.h"
 #include "base/memory.h"
 #include "base/runtime/environment.h"
 #include "fs/events/event_archive.h"
@@ -95,17 +97,14 @@ static bool is_on_device(const struct event_store *store, uint64_t address)
     return address < device->size_bytes / BLOCK_BYTES;
 }
 
-// A bad sector costs the events of one request. It counts as empty, so a write will repair it.
+// A bad sector costs the events of one block. It counts as empty, so a write will repair it.
 static int read_blocks(struct event_store *store, uint64_t address, uint32_t count, uint8_t *buffer)
 {
     if (!is_on_device(store, address + count - 1))
         return -ENXIO;
-    int result = block_device_read(store->config.device, store->config.environment->scheduler,
-                                   address * BLOCK_BYTES, buffer, (size_t)count * BLOCK_BYTES);
-    if (result != -ENODATA && result != -EILSEQ)
-        return result;
-    memset(buffer, 0, (size_t)count * BLOCK_BYTES);
-    return 0;
+    int result = medium_read(store->config.device, store->config.environment->scheduler, address,
+                             count, buffer, NULL);
+    return result == -ERROR_BLOCK_UNREADABLE ? 0 : result;
 }
 
 static int read_archive(struct event_store *store)

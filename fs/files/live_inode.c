@@ -27,8 +27,9 @@ static int peek_on_device(struct volume *volume, const struct cache_identity *id
     if (result == 0 && le32_get(disk->link_count) > 0)
         cache_offer(volume->cache, identity, buffer);
     free(buffer);
-    // A wrong checksum alone means that it was this inode.
-    if (result == 0 || !error_is_check(result) || result == -ERROR_BLOCK_CHECKSUM)
+    // A wrong checksum alone means that it was this inode. An unreadable block may have been.
+    if (result == 0 || !error_is_check(result) || result == -ERROR_BLOCK_CHECKSUM ||
+        result == -ERROR_BLOCK_UNREADABLE)
         return result;
     return -ESTALE;
 }
@@ -84,6 +85,8 @@ int live_inode_load(struct inode *inode, struct volume *volume, uint64_t number)
     int result = peek(volume, number, &disk);
     if (result == -ERROR_BLOCK_CHECKSUM) // loading reports the damage
         return is_freed(&disk) ? -ESTALE : load_meant(inode, volume, number);
+    if (result == -ERROR_BLOCK_UNREADABLE)
+        return load_meant(inode, volume, number);
     if (result != 0)
         return result;
     return le32_get(disk.link_count) > 0 ? load_meant(inode, volume, number) : -ESTALE;

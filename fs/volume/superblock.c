@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/block/block_device.h"
+#include "base/block/medium.h"
 #include "base/error.h"
 #include "base/lamport.h"
 #include "base/sabotage.h"
@@ -54,7 +55,7 @@ int superblock_find_all(struct volume *volume, struct format_superblock_finding 
 {
     int result = format_superblock_find(volume->device, volume->scheduler, found);
     int first = found->places[0].verified;
-    return result == 0 && !error_is_check(first) ? first : result;
+    return result == 0 && !error_is_check(first) && !medium_is_suspected(first) ? first : result;
 }
 
 static int change_all(struct volume *volume, const struct feature_change *change)

@@ -5,11 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/error.h"
 #include "base/sabotage.h"
 #include "fs/cluster/fencing/heartbeat_block.h"
 #include "fs/cluster/fencing/lease.h"
 #include "fs/format/format_ticket.h"
+#include "fs/format/unused_slot.h"
 
 #define MILLISECOND_NS ((uint64_t)1000000)
 #define STEP_NS_MAX    (250 * MILLISECOND_NS) // of a watch
@@ -72,8 +74,7 @@ static struct block_expectation claim_expectation(const struct claim_config *con
 
 static int read_block(const struct claim_config *config, uint64_t block, void *buffer)
 {
-    return block_device_read(config->device, config->scheduler, block * BLOCK_BYTES, buffer,
-                             BLOCK_BYTES);
+    return medium_read(config->device, config->scheduler, block, 1, buffer, NULL);
 }
 
 static int read_claim(const struct claim_config *config, void *buffer)
@@ -138,10 +139,13 @@ static int look_at_slot(struct watch *watch, uint32_t slot)
     struct heartbeat_content *content = &look->content[slot];
     int result =
         read_block(config, geometry_heartbeat_block(config->geometry, slot), watch->buffer);
-    if (result != 0)
+    if (result != 0 && result != -ERROR_BLOCK_UNREADABLE)
         return result;
     memset(content, 0, sizeof(*content));
     look->slots[slot] = (struct lease_sighting){0};
+    // A host may be beating there unseen, so no watch can prove it dead (rule 133).
+    if (result != 0 && !config->hosts_are_fenced)
+        return unused_slot_prove(config->device, config->scheduler, config->geometry, slot);
     if (heartbeat_decode(watch->buffer, config->geometry, slot, content) != 0) {
         look->slots_are_free = false;
         return 0;
@@ -164,7 +168,8 @@ static int look_at_claim(struct watch *watch)
 {
     struct look *look = &watch->now;
     int result = read_block(watch->config, FORMAT_CLAIM_BLOCK, watch->buffer);
-    if (result != 0)
+    // A lost claim is an invalid one. It is not ours either, until our write has repaired it.
+    if (result != 0 && result != -ERROR_BLOCK_UNREADABLE)
         return result;
     const struct claim_disk *disk = (const struct claim_disk *)look->claim;
     memcpy(look->claim, watch->buffer, BLOCK_BYTES);
@@ -643,11 +648,15 @@ static bool is_ours(const struct claim_config *config, const uint8_t *block)
     return memcmp(disk->holder, config->holder, sizeof(disk->holder)) == 0;
 }
 
+static bool has_lease(const struct claim_config *config)
+{
+    return config->lease_until_ns != NULL && now_ns(config) < atomic_load(config->lease_until_ns);
+}
+
 // A mount with a valid lease has its slot in use, so idle means only that a rival backed off.
 static bool may_reclaim(const struct claim_config *config, const uint8_t *block)
 {
-    return config->lease_until_ns != NULL && now_ns(config) < atomic_load(config->lease_until_ns) &&
-           claim_is_valid(config, block) &&
+    return has_lease(config) && claim_is_valid(config, block) &&
            le32_get(((const struct claim_disk *)block)->purpose) == CLAIM_IDLE;
 }
 
@@ -657,11 +666,24 @@ static bool lease_has_expired(const struct claim_config *config)
     return until_ns != 0 && now_ns(config) >= until_ns;
 }
 
+// No other program can have won against a mount with a valid lease, so a lost claim was ours. The
+// next beat repairs it. Without a lease, it is unknown whose it was.
+static int read_held_claim(const struct claim *claim, uint8_t *block)
+{
+    int result = read_claim(&claim->config, block);
+    if (result != -ERROR_BLOCK_UNREADABLE)
+        return result;
+    if (!has_lease(&claim->config))
+        return -EIO;
+    encode_claim(claim, claim->config.purpose, block);
+    return 0;
+}
+
 int claim_adopt(struct claim *claim, const struct claim_config *config)
 {
     uint8_t *block = block_buffer_new(BLOCK_BYTES);
-    int result = read_claim(config, block);
     *claim = (struct claim){.config = *config};
+    int result = read_held_claim(claim, block);
     if (result == 0 && !is_ours(config, block) && !may_reclaim(config, block))
         result = lease_has_expired(config) ? -EAGAIN : -ERROR_CLUSTER_NAME;
     if (result == 0) {
@@ -679,7 +701,7 @@ int claim_beat(struct claim *claim)
     const struct claim_config *config = &claim->config;
     uint8_t *block = block_buffer_new(BLOCK_BYTES);
     uint64_t began_ns = now_ns(config);
-    int result = lease_has_expired(config) ? -EAGAIN : read_claim(config, block);
+    int result = lease_has_expired(config) ? -EAGAIN : read_held_claim(claim, block);
     if (result == 0 && lease_has_expired(config))
         result = -EAGAIN;
     if (result == 0 && (is_ours(config, block) || may_reclaim(config, block))) {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "base/sabotage.h"
@@ -553,7 +554,7 @@ static void completed_first_mailbox(struct heartbeat_machine *machine, int resul
 {
     machine->phase = PHASE_FIRST_SLOT;
     machine->probe_ns = machine->io_submitted_ns;
-    if (error_is_check(result))
+    if (error_is_check(result) || medium_is_suspected(result))
         machine->phase = PHASE_REPAIR_MAILBOX;
     else if (result < 0) {
         machine->phase = PHASE_FIRST_MAILBOX;
@@ -705,13 +706,15 @@ static void completed_look(struct heartbeat_machine *machine, int result, uint64
 }
 
 // Before a slot is written FREE: it must still show the life that was recovered, or nothing valid.
-// One that never beat has left the slot as it was.
+// One that never beat has left the slot as it was. A lost block is repaired by that write.
 static void completed_free_look(struct heartbeat_machine *machine, int result, uint64_t now_ns)
 {
     struct heartbeat_slot *slot = &machine->slots[machine->io.slot];
     struct heartbeat_content content;
     machine->phase = PHASE_IDLE;
-    if (result != 0) {
+    if (medium_is_suspected(result)) {
+        memset(machine->buffer, 0, BLOCK_BYTES);
+    } else if (result != 0) {
         slot->free_at_ns = retry_ns(machine, now_ns);
         return;
     }

@@ -171,6 +171,13 @@ static int release_claim(struct check *check, int status)
 
 static int status_of(struct check *check, int result)
 {
+    if (check->read_error != 0) {
+        check_fail(check, check->read_error,
+                   "cannot read the device: %s; this is no medium error, so nothing was repaired "
+                   "and the problems above may not exist. Check the paths and run fsck.lunfs again",
+                   error_text(check->read_error));
+        return FSCK_EXIT_OPERATIONAL;
+    }
     if (result == 0)
         return sum_up(check);
     if (result == -ECANCELED)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "fs/check/check.h"
@@ -42,12 +43,10 @@ void block_reader_expect(struct block_reader *reader, uint64_t block)
     chunk_cache_expect(reader->chunks, block);
 }
 
-static int read_device(const struct block_reader *reader, uint64_t block, uint64_t count,
-                       void *buffer)
+static int read_device(const struct block_reader *reader, uint64_t block, void *buffer)
 {
     const struct check *check = reader->check;
-    return block_device_read(check->device, check->environment->scheduler, block * BLOCK_BYTES,
-                             buffer, count * BLOCK_BYTES);
+    return medium_read(check->device, check->environment->scheduler, block, 1, buffer, NULL);
 }
 
 static const struct journal_image *find_image(const struct check *check, uint64_t block)
@@ -71,7 +70,9 @@ static int read_alone(struct block_reader *reader, uint64_t block, void *buffer)
     void *aligned = block_buffer_new(BLOCK_BYTES);
     const struct journal_image *image = find_image(reader->check, block);
     int result = image != NULL ? journal_scan_read(reader->check->journals, image, aligned)
-                               : read_device(reader, block, 1, aligned);
+                               : read_device(reader, block, aligned);
+    if (result < 0 && !error_is_check(result))
+        reader->check->read_error = result;
     if (block == FORMAT_CLAIM_BLOCK)
         format_claim_notice_strip(aligned);
     memcpy(buffer, aligned, BLOCK_BYTES);
@@ -82,6 +83,8 @@ static int read_alone(struct block_reader *reader, uint64_t block, void *buffer)
 static int read_block(struct block_reader *reader, uint64_t block, void *buffer)
 {
     check_breathe(reader->check);
+    if (reader->check->read_error != 0)
+        return reader->check->read_error;
     struct check_online *online = reader->check->online;
     if (online != NULL) {
         int result = online->before_read(online->context);

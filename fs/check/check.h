@@ -145,6 +145,7 @@ struct check {
     // pass 1
     struct format_heartbeat heartbeats[FORMAT_SLOT_COUNT_MAX];
     struct claim claim; // held if claim.is_held
+    int read_error;     // 0, or how the device has failed a read: no finding counts then (rule 132)
     int claim_error;    // 0, or why it was lost
     uint64_t watch_begin_ns;
     struct lamport_clock clock;

@@ -34,7 +34,7 @@ void check_breathe(struct check *check)
 
 int check_cancelled(const struct check *check)
 {
-    return stop_request_has_come(check->stop) ? -ECANCELED : 0;
+    return stop_request_has_come(check->stop) ? -ECANCELED : check->read_error;
 }
 
 int check_fail(struct check *check, int error, const char *format, ...)

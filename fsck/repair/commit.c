@@ -176,6 +176,8 @@ static bool needs_boot_area(const struct check *check)
 
 int commit(struct check *check)
 {
+    if (check->read_error != 0)
+        return check->read_error;
     if (needs_boot_area(check))
         renew_boot_area(check);
     int result = undo_save(check);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/crc32c.h"
@@ -69,11 +70,12 @@ static void list_blocks(const struct check *check, struct blocks *blocks)
     sort_unique(blocks);
 }
 
+// A lost block is saved as zeros, which are damage too.
 static int read_block(struct check *check, uint64_t block, void *buffer)
 {
     check_breathe(check);
-    return block_device_read(check->device, check->environment->scheduler, block * BLOCK_BYTES,
-                             buffer, BLOCK_BYTES);
+    int result = medium_read(check->device, check->environment->scheduler, block, 1, buffer, NULL);
+    return result == -ERROR_BLOCK_UNREADABLE ? 0 : result;
 }
 
 // --- saving ----------------------------------------------------------------------------------

@@ -231,7 +231,7 @@ static int make_sure_nobody_uses_it(struct check *check)
         read_heartbeats_again(check);
     if (result == -ERROR_CLAIM_HELD)
         return refuse_users(check, &users);
-    if (result == -ERROR_CLAIM_UNBOUNDED)
+    if (result == -ERROR_CLAIM_UNBOUNDED || result == -ERROR_SLOT_UNREADABLE)
         return check_fail(check, result, "%s", error_text(result));
     if (result < 0 && result != -ECANCELED)
         return check_fail(check, result, "cannot determine whether the volume is in use: %s",
@@ -297,6 +297,8 @@ static void find_bad_journals(struct check *check, int error)
         int result = journal_scan(&check->journals[i], 1, &scan);
         if (result == 0)
             journal_scan_deinit(&scan);
+        else if (!error_is_check(result))
+            check->read_error = result;
         else
             report_journal(check, check->journals[i].slot, result);
     }

@@ -62,8 +62,9 @@ void scrub_forget_findings(struct scrub *scrub)
 
 void scrub_report(struct scrub *scrub, struct problems *problems, struct scrub_lines *lines)
 {
-    scrub->status.problem_count += lines->count;
-    for (size_t i = 0; i < lines->count; i++)
+    size_t count = scrub->check.read_error == 0 ? lines->count : 0;
+    scrub->status.problem_count += count;
+    for (size_t i = 0; i < count; i++)
         scrub->config.hooks->found(scrub->config.context, lines->lines[i]);
     forget(scrub, problems, lines);
 }
@@ -85,7 +86,7 @@ int scrub_breathe(struct scrub *scrub)
             break;
         environment_sleep(environment, due_ns - now_ns < nap_ns ? due_ns - now_ns : nap_ns);
     }
-    return scrub->is_cancelled ? -ECANCELED : 0;
+    return scrub->is_cancelled ? -ECANCELED : scrub->check.read_error;
 }
 
 // The volume may have got larger, or more slots. Every node knows that before anything stands
@@ -510,7 +511,7 @@ int scrub_run(struct scrub *scrub)
     if (result == 0 && scrub->status.problem_count == 0)
         result = scrub_relations(scrub);
     free_in_steps(scrub);
-    return result;
+    return result != 0 ? result : scrub->check.read_error;
 }
 
 void scrub_cancel(struct scrub *scrub)

@@ -173,8 +173,8 @@ static int status_of(struct check *check, int result)
 {
     if (check->read_error != 0) {
         check_fail(check, check->read_error,
-                   "cannot read the device: %s; this is no medium error, so nothing was repaired "
-                   "and the problems above may not exist. Check the paths and run fsck.lunfs again",
+                   "cannot read the device: %s; this is no medium error, so nothing was repaired: "
+                   "check the paths and run fsck.lunfs again",
                    error_text(check->read_error));
         return FSCK_EXIT_OPERATIONAL;
     }

@@ -71,8 +71,10 @@ static int read_alone(struct block_reader *reader, uint64_t block, void *buffer)
     const struct journal_image *image = find_image(reader->check, block);
     int result = image != NULL ? journal_scan_read(reader->check->journals, image, aligned)
                                : read_device(reader, block, aligned);
-    if (result < 0 && !error_is_check(result))
+    if (result < 0 && !error_is_check(result)) {
         reader->check->read_error = result;
+        reader->check->problems.is_off = true;
+    }
     if (block == FORMAT_CLAIM_BLOCK)
         format_claim_notice_strip(aligned);
     memcpy(buffer, aligned, BLOCK_BYTES);

@@ -3,6 +3,7 @@
 // the claim block. Leaves the geometry. Who uses the volume is judged in pass 1.
 #include <string.h>
 
+#include "base/block/medium.h"
 #include "base/error.h"
 #include "base/plural.h"
 #include "fs/check/check.h"
@@ -161,6 +162,11 @@ static int choose_superblock(struct check *check)
 {
     struct format_superblock_finding *finding = &check->finding;
     int result = format_superblock_find(check->device, check->environment->scheduler, finding);
+    for (unsigned i = 0; i < FORMAT_SUPERBLOCK_COUNT; i++) {
+        int read = finding->places[i].verified;
+        if (read != 0 && !error_is_check(read) && !medium_is_suspected(read))
+            return check->read_error = read;
+    }
     if (check->rescued != NULL) {
         check->geometry = check->rescued->geometry;
         check->superblock_version = check->rescued->version;

@@ -15,6 +15,10 @@
 //     delay MS      each write waits MS before it goes to BACKING
 //     rate N        reads and writes are served in order, N a second: a LUN of that capacity
 //     hold BYTES    writes of exactly BYTES wait until the next command; each logs `held MS OFFSET`
+//     lose OFFSET BYTES   reads of these sectors get ENODATA, a medium error, until each is
+//     written;
+//                   `pass` does not end that
+//     miss OFFSET   reads of that byte get EIO, as if the path failed just then
 //     rescan        `lun` has the size that BACKING has now; until then, the one of the start
 //
 // LOG gets a line for each write that reached BACKING, `write BEGIN_MS END_MS OFFSET SIZE`, and one
@@ -46,6 +50,8 @@ enum {
     QUEUE_DEPTH = 192, // of asynchronous requests
     TRANSFER_BYTES_MAX = 1 << 20,
     ALIGNMENT_BYTES = 4096,
+    SECTOR_BYTES = 512,
+    LOST_SECTORS_MAX = 4096,
 };
 
 enum mode { MODE_PASS, MODE_FAIL, MODE_HANG, MODE_FULL };
@@ -59,9 +65,12 @@ struct proxy {
     enum mode mode;
     unsigned long failures; // how often `fail` was said
     long delay_ms;
+    off_t missed_end; // the byte before it is missed; 0: none
     size_t held_bytes;
     long requests_per_s; // 0: no limit
     int64_t busy_until_ns;
+    off_t lost[LOST_SECTORS_MAX]; // their offsets
+    size_t lost_count;
 };
 
 static struct proxy *proxy_of(fuse_req_t request)
@@ -133,12 +142,49 @@ static void wait_while_held(struct proxy *proxy, size_t size, off_t offset)
     pthread_mutex_unlock(&proxy->lock);
 }
 
+static int lose(struct proxy *proxy, off_t offset, off_t bytes)
+{
+    if (offset < 0 || bytes <= 0 || (offset | bytes) % SECTOR_BYTES != 0)
+        return -EINVAL;
+    pthread_mutex_lock(&proxy->lock);
+    bool fits = (size_t)bytes / SECTOR_BYTES <= LOST_SECTORS_MAX - proxy->lost_count;
+    for (off_t done = 0; fits && done < bytes; done += SECTOR_BYTES)
+        proxy->lost[proxy->lost_count++] = offset + done;
+    pthread_mutex_unlock(&proxy->lock);
+    return fits ? 0 : -ENOSPC;
+}
+
+// The errno for a read of this range, or 0.
+static int read_error(struct proxy *proxy, size_t size, off_t offset)
+{
+    bool is_lost = false;
+
+    pthread_mutex_lock(&proxy->lock);
+    for (size_t i = 0; i < proxy->lost_count && !is_lost; i++)
+        is_lost = proxy->lost[i] + SECTOR_BYTES > offset && proxy->lost[i] < offset + (off_t)size;
+    bool is_missed = proxy->missed_end > offset && proxy->missed_end <= offset + (off_t)size;
+    pthread_mutex_unlock(&proxy->lock);
+    return is_missed ? EIO : is_lost ? ENODATA : 0;
+}
+
+static void repair_lost(struct proxy *proxy, size_t size, off_t offset)
+{
+    pthread_mutex_lock(&proxy->lock);
+    for (size_t i = proxy->lost_count; i-- > 0;) {
+        if (proxy->lost[i] >= offset && proxy->lost[i] + SECTOR_BYTES <= offset + (off_t)size)
+            proxy->lost[i] = proxy->lost[--proxy->lost_count];
+    }
+    pthread_mutex_unlock(&proxy->lock);
+}
+
 static ssize_t proxied_write(struct proxy *proxy, const void *buffer, size_t size, off_t offset)
 {
     int64_t begin_ms = clock_ms();
     ssize_t done = pwrite(proxy->backing, buffer, size, offset);
     char line[128];
 
+    if (done > 0)
+        repair_lost(proxy, (size_t)done, offset);
     log_append(proxy, line,
                snprintf(line, sizeof(line), "write %" PRId64 " %" PRId64 " %" PRId64 " %zu\n",
                         begin_ms, clock_ms(), (int64_t)offset, size));
@@ -168,10 +214,13 @@ static int command_carry_out(struct proxy *proxy, const char *command)
     enum mode mode = MODE_PASS;
     long delay_ms = 0, requests_per_s = 0;
     size_t held_bytes = 0;
+    long long offset, bytes, missed = -1;
     char line[128];
 
     if (strcmp(command, "rescan") == 0)
         return rescan(proxy);
+    if (sscanf(command, "lose %lld %lld", &offset, &bytes) == 2)
+        return lose(proxy, offset, bytes);
     if (strcmp(command, "fail") == 0)
         mode = MODE_FAIL;
     else if (strcmp(command, "hang") == 0)
@@ -180,12 +229,14 @@ static int command_carry_out(struct proxy *proxy, const char *command)
         mode = MODE_FULL;
     else if (strcmp(command, "pass") != 0 && sscanf(command, "delay %ld", &delay_ms) != 1 &&
              sscanf(command, "rate %ld", &requests_per_s) != 1 &&
+             sscanf(command, "miss %lld", &missed) != 1 &&
              sscanf(command, "hold %zu", &held_bytes) != 1)
         return -EINVAL;
     pthread_mutex_lock(&proxy->lock);
     proxy->mode = mode;
     proxy->failures += mode == MODE_FAIL;
     proxy->delay_ms = delay_ms;
+    proxy->missed_end = missed + 1;
     proxy->held_bytes = held_bytes;
     proxy->requests_per_s = requests_per_s;
     pthread_cond_broadcast(&proxy->mode_changed);
@@ -273,6 +324,11 @@ static void op_read(fuse_req_t request, fuse_ino_t inode, size_t size, off_t off
         return;
     }
     wait_for_turn(proxy);
+    int error = read_error(proxy, size, offset);
+    if (error != 0) {
+        fuse_reply_err(request, error);
+        return;
+    }
     if (posix_memalign(&buffer, ALIGNMENT_BYTES, size) != 0)
         abort();
     done = pread(proxy->backing, buffer, size, offset);

@@ -69,7 +69,7 @@ lun_path() {
     if [ -e "/proc/$(node_pid "$1")/root$watched" ]; then echo "$watched"; else echo "$LUN"; fi
 }
 
-# lun_path_set NODE pass|fail|hang|full|"delay MS"|"hold BYTES"
+# lun_path_set NODE pass|fail|hang|full|"delay MS"|"hold BYTES"|"lose OFFSET BYTES"
 lun_path_set() {
     echo "$2" > "/proc/$(node_pid "$1")/root$RUN_DIR/$1/lun-path/control"
 }

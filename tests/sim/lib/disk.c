@@ -9,6 +9,7 @@
 #include <sys/queue.h>
 
 #include "base/check.h"
+#include "base/memory.h"
 #include "tests/sim/lib/disk_pages.h"
 
 struct path;
@@ -62,7 +63,42 @@ struct sim_disk {
     sim_disk_admits *admits;
     void *admits_context;
     struct sim_disk_counts counts;
+    uint64_t *lost; // offsets of sectors
+    size_t lost_count;
 };
+
+// --- lost sectors --------------------------------------------------------------------------------
+
+void sim_disk_lose(struct sim_disk *disk, uint64_t offset, size_t length)
+{
+    size_t sector = disk->options.sector_bytes;
+    CHECK(length > 0 && (offset | length) % sector == 0);
+    disk->lost = memory_resize(disk->lost, disk->lost_count + length / sector, sizeof(*disk->lost));
+    for (size_t done = 0; done < length; done += sector)
+        disk->lost[disk->lost_count++] = offset + done;
+}
+
+size_t sim_disk_lost_count(const struct sim_disk *disk)
+{
+    return disk->lost_count;
+}
+
+static bool is_any_lost(const struct sim_disk *disk, uint64_t offset, size_t length)
+{
+    for (size_t i = 0; i < disk->lost_count; i++) {
+        if (disk->lost[i] - offset < length)
+            return true;
+    }
+    return false;
+}
+
+static void repair_lost(struct sim_disk *disk, uint64_t offset, size_t length)
+{
+    for (size_t i = disk->lost_count; i-- > 0;) {
+        if (disk->lost[i] - offset < length)
+            disk->lost[i] = disk->lost[--disk->lost_count];
+    }
+}
 
 // --- landing -------------------------------------------------------------------------------------
 
@@ -110,22 +146,27 @@ static void write_pages(const struct path *path, struct disk_pages *pages, uint6
         uint64_t place = offset;
         size_t run = find_place(path, &place, length);
         disk_pages_write(pages, place, bytes, run);
+        if (pages == &path->disk->pages)
+            repair_lost(path->disk, place, run);
         bytes = bytes == NULL ? NULL : bytes + run;
         offset += run;
         length -= run;
     }
 }
 
-static void read_pages(const struct path *path, uint64_t offset, uint8_t *bytes, size_t length)
+static int read_pages(const struct path *path, uint64_t offset, uint8_t *bytes, size_t length)
 {
     while (length > 0) {
         uint64_t place = offset;
         size_t run = find_place(path, &place, length);
+        if (is_any_lost(path->disk, place, run))
+            return -ENODATA;
         disk_pages_read(&path->disk->pages, place, bytes, run);
         bytes += run;
         offset += run;
         length -= run;
     }
+    return 0;
 }
 
 static const uint8_t *discard_or_bytes(const struct flight *flight, size_t done)
@@ -210,7 +251,7 @@ static int land(struct sim_disk *disk, struct flight *flight)
     else if (flight->operation == BLOCK_FLUSH)
         disk_pages_flush(&disk->pages, flight->flush_order);
     else
-        read_pages(flight->path, flight->offset, flight->request->buffer, flight->length);
+        return read_pages(flight->path, flight->offset, flight->request->buffer, flight->length);
     return 0;
 }
 
@@ -535,6 +576,7 @@ void sim_disk_free(struct sim_disk *disk)
         TAILQ_REMOVE(&disk->free_flights, flight, link);
         free(flight);
     }
+    free(disk->lost);
     free(disk);
 }
 

@@ -96,6 +96,12 @@ struct sim_disk_fault {
 };
 void sim_disk_set_fault(struct block_device *path, const struct sim_disk_fault *fault);
 
+// The medium loses these sectors: on every path, a read of one fails with -ENODATA until that
+// sector is written or discarded. A clone has none.
+void sim_disk_lose(struct sim_disk *disk, uint64_t offset, size_t length);
+// Sectors that are still lost.
+size_t sim_disk_lost_count(const struct sim_disk *disk);
+
 // Asked of each write when it lands: one that is not admitted is refused with -EBADE, as by a
 // reservation. NULL: all are.
 typedef bool sim_disk_admits(void *context, const struct block_device *path, uint64_t submitted_ns);

@@ -191,6 +191,7 @@ static void crash(struct fixture *fixture)
 
 static int replay(struct fixture *fixture, struct journal_replay_report *report)
 {
+    fixture->progress_done = 0;
     return journal_replay(&fixture->config, 1, report);
 }
 
@@ -816,6 +817,119 @@ static void body_damaged_log(struct fixture *fixture)
     assert_int_equal(serial_on_disk(fixture, 3), UINT64_MAX);
 }
 
+// --- lost sectors (rules 132 and 133) ------------------------------------------------------------
+
+enum { RING_BLOCK = JOURNAL_BLOCK + 2 };
+
+static void lose(struct fixture *fixture, uint64_t block)
+{
+    sim_disk_lose(fixture->disk, block * BLOCK + 1024, 512);
+}
+
+static void commit_one(struct fixture *fixture, uint32_t index, uint64_t serial)
+{
+    change(fixture, index, 1, serial);
+    assert_int_equal(journal_sync(fixture->journal), 0);
+}
+
+// Three records of a header and an image each, in a new log. Block 1 has two images.
+static void crash_after_three(struct fixture *fixture, uint64_t serial)
+{
+    open_new(fixture);
+    commit_one(fixture, 1, serial);
+    commit_one(fixture, 2, serial);
+    commit_one(fixture, 1, serial + 1);
+    crash(fixture);
+}
+
+// Replay restores every commit, or refuses and writes nothing.
+static void body_each_block_lost(struct fixture *fixture)
+{
+    static const struct {
+        uint64_t block;
+        bool is_fatal;
+    } cases[] = {
+        {JOURNAL_BLOCK, false},  {JOURNAL_BLOCK + 1, false}, {FIRST_ADDRESS + 1, false},
+        {RING_BLOCK + 1, false}, {RING_BLOCK + 7, false},    {RING_BLOCK, true},
+        {RING_BLOCK + 2, true},  {RING_BLOCK + 3, true},     {RING_BLOCK + 4, true},
+        {RING_BLOCK + 5, true},  {RING_BLOCK + 6, true},
+    };
+    uint64_t replayed = 0;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct journal_replay_report report;
+        uint64_t serial = 10 * (i + 1);
+        crash_after_three(fixture, serial);
+        lose(fixture, cases[i].block);
+        assert_int_equal(replay(fixture, &report), cases[i].is_fatal ? -ERROR_JOURNAL_RECORD : 0);
+        replayed = cases[i].is_fatal ? replayed : serial;
+        assert_int_equal(serial_on_disk(fixture, 1), replayed + 1);
+        assert_int_equal(serial_on_disk(fixture, 2), replayed);
+        if (i < 3)
+            assert_int_equal(sim_disk_lost_count(fixture->disk), 0);
+        assert_int_equal(block_device_unmap(fixture->device, fixture->scheduler,
+                                            (uint64_t)RING_BLOCK * BLOCK, (size_t)8 * BLOCK),
+                         0);
+    }
+}
+
+static void body_lost_image_is_in_place(struct fixture *fixture)
+{
+    struct journal_replay_report report;
+    struct lock_name name = lock_of(1);
+    open_new(fixture);
+    commit_one(fixture, 1, 5);
+    assert_int_equal(journal_lock_write_back(fixture->journal, &name, 1), 0);
+    commit_one(fixture, 2, 6);
+    crash(fixture);
+    lose(fixture, RING_BLOCK + 1);
+    assert_int_equal(replay(fixture, &report), 0);
+    assert_int_equal(serial_on_disk(fixture, 1), 5);
+    assert_int_equal(serial_on_disk(fixture, 2), 6);
+}
+
+//   A   changes a block ── checkpoint ── gives its lock up, without a retire record ── dies
+//   B                                    frees the block, and writes data there
+static void body_either_header_has_the_tail(struct fixture *fixture)
+{
+    static const uint8_t data[BLOCK] = "of another node's file";
+    for (uint64_t copy = 0; copy < 2; copy++) {
+        struct journal_replay_report report;
+        uint8_t found[BLOCK];
+        open_new(fixture);
+        commit_one(fixture, 1, 1);
+        assert_int_equal(journal_checkpoint(fixture->journal), 0);
+        commit_one(fixture, 2, copy + 7);
+        crash(fixture);
+        sim_disk_poke(fixture->disk, (uint64_t)(FIRST_ADDRESS + 1) * BLOCK, data, BLOCK);
+        lose(fixture, JOURNAL_BLOCK + copy);
+        assert_int_equal(replay(fixture, &report), 0);
+        sim_disk_peek(fixture->disk, (uint64_t)(FIRST_ADDRESS + 1) * BLOCK, found, BLOCK);
+        assert_memory_equal(found, data, BLOCK);
+        assert_int_equal(serial_on_disk(fixture, 2), copy + 7);
+    }
+}
+
+// Nor is a medium error for every block.
+static void body_other_errors_are_no_damage(struct fixture *fixture)
+{
+    static const int errors[] = {-EIO, -ENOLINK, -ETIMEDOUT, -EBADE, -EILSEQ, -EREMOTEIO};
+    const uint64_t header = (uint64_t)JOURNAL_BLOCK * BLOCK;
+    struct sim_disk_fault fault = {1U << BLOCK_READ, header, header, 1, 0};
+    struct journal_replay_report report;
+    crash_after_three(fixture, 1);
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        fault.error = errors[i];
+        sim_disk_set_fault(fixture->device, &fault);
+        assert_int_equal(replay(fixture, &report), errors[i]);
+    }
+    fault = (struct sim_disk_fault){1U << BLOCK_READ, 0, UINT64_MAX, 1, -ENODATA};
+    sim_disk_set_fault(fixture->device, &fault);
+    assert_int_equal(replay(fixture, &report), -EIO);
+    sim_disk_set_fault(fixture->device, &(struct sim_disk_fault){0});
+    assert_int_equal(replay(fixture, &report), 0);
+    assert_int_equal(serial_on_disk(fixture, 1), 2);
+}
+
 // --- failure -------------------------------------------------------------------------------------
 
 static void body_write_error(struct fixture *fixture)
@@ -899,6 +1013,10 @@ JOURNAL_TEST(many_locks_share, 256)
 JOURNAL_TEST(version_guard, 256)
 JOURNAL_TEST(versions_rise, 256)
 JOURNAL_TEST(damaged_log, 256)
+JOURNAL_TEST(each_block_lost, 256)
+JOURNAL_TEST(lost_image_is_in_place, 256)
+JOURNAL_TEST(either_header_has_the_tail, 256)
+JOURNAL_TEST(other_errors_are_no_damage, 256)
 JOURNAL_TEST(address_outside, 256)
 JOURNAL_TEST(image_is_no_block, 256)
 JOURNAL_TEST(retires_wait_for_room, 32)
@@ -932,6 +1050,10 @@ int main(void)
         cmocka_unit_test(version_guard),
         cmocka_unit_test(versions_rise),
         cmocka_unit_test(damaged_log),
+        cmocka_unit_test(each_block_lost),
+        cmocka_unit_test(lost_image_is_in_place),
+        cmocka_unit_test(either_header_has_the_tail),
+        cmocka_unit_test(other_errors_are_no_damage),
         cmocka_unit_test(address_outside),
         cmocka_unit_test(image_is_no_block),
         cmocka_unit_test(retires_wait_for_room),

@@ -8,6 +8,7 @@
 #include "base/block/block_device_open.h"
 #include "base/block/io_meter.h"
 #include "base/block/lun_map.h"
+#include "base/block/medium.h"
 #include "base/histogram.h"
 #include "base/host/clock.h"
 #include "fs/lanes/io_buffers.h"
@@ -54,6 +55,8 @@ bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned ki
 
 bool lane_must_repeat(const struct lane_volume *volume, bool is_write, int error)
 {
+    if (!is_write && medium_is_suspected(error))
+        return volume->core_retries; // it finds out which file has lost what
     if (error != 0)
         return volume->core_retries &&
                (io_error_is_transient(gate_filter_conflict(volume->gate, error)) ||

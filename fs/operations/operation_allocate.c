@@ -12,6 +12,7 @@
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
 #include "fs/data/data_io.h"
+#include "fs/data/data_salvage.h"
 #include "fs/data/file_inline.h"
 #include "fs/data/written_ranges.h"
 #include "fs/files/copy_on_write.h"
@@ -113,11 +114,13 @@ static int allocate_range(struct allocating *a)
 
 // --- zeros -----------------------------------------------------------------------------------
 
-static int zero_bytes(struct volume *volume, uint64_t block, size_t from, size_t to)
+static int zero_bytes(struct inode *inode, const struct extent *run, size_t from, size_t to)
 {
+    struct volume *volume = inode->volume;
     uint8_t *buffer = block_buffer_new(BLOCK_BYTES);
-    uint64_t offset = block * BLOCK_BYTES;
-    int result = block_device_read(volume->device, volume->scheduler, offset, buffer, BLOCK_BYTES);
+    uint64_t offset = run->volume_block * BLOCK_BYTES;
+    struct file_piece at = {inode->number, run->file_block, {run->volume_block, 1, buffer}};
+    int result = data_salvage_around(volume, &at, from, to);
     if (result == 0) {
         memset(buffer + from, 0, to - from);
         result = block_device_write(volume->device, volume->scheduler, offset, buffer, BLOCK_BYTES);
@@ -156,7 +159,7 @@ static int zero_in_block(struct allocating *a, uint64_t offset, uint64_t end)
         return result;
     CHECK(!run.is_shared);
     size_t from = offset % BLOCK_BYTES;
-    return zero_bytes(a->open->volume, run.volume_block, from, from + (size_t)(end - offset));
+    return zero_bytes(a->inode, &run, from, from + (size_t)(end - offset));
 }
 
 // The parts of blocks at both ends of the range. Both blocks are the file's own before one changes:

@@ -8,8 +8,10 @@
 #include <sys/param.h>
 
 #include "base/block/block_device.h"
+#include "base/block/medium.h"
 #include "base/cleanup.h"
 #include "fs/data/data_io.h"
+#include "fs/data/data_salvage.h"
 #include "fs/data/file_inline.h"
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table.h"
@@ -24,13 +26,27 @@ enum { PIECES_MAX = 64 }; // on their way at once
 
 struct reading {
     struct volume *volume;
+    uint64_t inode, offset, end; // the bytes that are wanted
     struct data_piece pieces[PIECES_MAX];
+    uint64_t file_blocks[PIECES_MAX];
     size_t piece_count;
 };
+
+static int salvage_pieces(const struct reading *reading)
+{
+    int result = 0;
+    for (size_t i = 0; i < reading->piece_count && result == 0; i++) {
+        struct file_piece at = {reading->inode, reading->file_blocks[i], reading->pieces[i]};
+        result = data_salvage_range(reading->volume, &at, reading->offset, reading->end);
+    }
+    return result;
+}
 
 static int read_pieces(struct reading *reading)
 {
     int result = data_io_read(reading->volume, reading->pieces, reading->piece_count);
+    if (medium_is_suspected(result))
+        result = salvage_pieces(reading);
     reading->piece_count = 0;
     return result;
 }
@@ -42,16 +58,20 @@ static int read_run(struct reading *reading, const struct extent *run, uint64_t 
         memset(buffer, 0, block_count * BLOCK_BYTES);
         return 0;
     }
+    reading->file_blocks[reading->piece_count] = run->file_block;
     reading->pieces[reading->piece_count++] =
         (struct data_piece){run->volume_block, block_count, buffer};
     return reading->piece_count == PIECES_MAX ? read_pieces(reading) : 0;
 }
 
-// Whole blocks [first, end) into the buffer.
-static int read_blocks(struct inode *inode, struct open_inode *open, uint64_t first, uint64_t end,
+// The whole blocks that have the range, into the buffer.
+static int read_blocks(struct inode *inode, struct open_inode *open, uint64_t offset, size_t length,
                        uint8_t *buffer)
 {
-    struct reading reading = {.volume = inode->volume};
+    struct reading reading = {
+        .volume = inode->volume, .inode = inode->number, .offset = offset, .end = offset + length};
+    uint64_t first = offset / BLOCK_BYTES;
+    uint64_t end = (offset + length + BLOCK_BYTES - 1) / BLOCK_BYTES;
     int result = 0;
     for (uint64_t block = first; result == 0 && block < end;) {
         struct extent run;
@@ -70,13 +90,11 @@ static int read_blocks(struct inode *inode, struct open_inode *open, uint64_t fi
 static int read_range(struct inode *inode, struct open_inode *open, uint64_t offset,
                       uint8_t *buffer, size_t length)
 {
-    uint64_t first = offset / BLOCK_BYTES;
-    uint64_t end = (offset + length + BLOCK_BYTES - 1) / BLOCK_BYTES;
     int result = file_is_inline(inode);
     if (result == 1)
         return file_inline_read(inode, offset, buffer, length);
     if (result == 0)
-        result = read_blocks(inode, open, first, end, buffer);
+        result = read_blocks(inode, open, offset, length, buffer);
     if (result == 0 && offset % BLOCK_BYTES != 0)
         memmove(buffer, buffer + offset % BLOCK_BYTES, length);
     return result;

@@ -14,10 +14,12 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/check.h"
 #include "base/sabotage.h"
+#include "fs/data/data_salvage.h"
 #include "fs/data/data_source.h"
 #include "fs/data/file_inline.h"
 #include "fs/files/copy_on_write.h"
@@ -313,8 +315,10 @@ static int fill_edge(struct writing *w, uint64_t block)
         return 0; // zeros
     uint64_t place = run->volume_block + (block - run->file_block);
     uint8_t *bytes = w->bounce + (block - w->first_block) * BLOCK_BYTES;
-    int result = block_device_read(volume->device, volume->scheduler, place * BLOCK_BYTES, bytes,
-                                   BLOCK_BYTES);
+    uint64_t begin = block * BLOCK_BYTES;
+    struct file_piece at = {w->open->number, block, {place, 1, bytes}};
+    int result = data_salvage_around(volume, &at, MAX(w->offset, begin) - begin,
+                                     MIN(end_of(w), begin + BLOCK_BYTES) - begin);
     // Behind the end may stand what a write put there that a crash cut off.
     if (block == w->size / BLOCK_BYTES && !SABOTAGE(grow_skip_tail_zero))
         memset(bytes + w->size % BLOCK_BYTES, 0, BLOCK_BYTES - w->size % BLOCK_BYTES);

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/event_log.h"
 #include "fs/format/format_find.h"
+#include "fs/volume/lost_data.h"
 #include "journal/journal.h"
 
 // --- the superblock --------------------------------------------------------------------------
@@ -68,6 +69,7 @@ void volume_free(struct volume *volume)
 {
     CHECK(volume->journal == NULL && volume->locks == NULL);
     lun_tables_deinit(&volume->lun_tables);
+    lost_data_forget(volume);
     free(volume->move_table);
     free(volume);
 }

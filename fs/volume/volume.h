@@ -29,6 +29,7 @@ struct freeze_gate;
 struct damage;
 struct inode_table;
 struct journal;
+struct lost_data;
 struct lun_access;
 struct lock_table;
 struct lun_copier;
@@ -110,6 +111,7 @@ struct volume {
     // Called once, when the mount fails: the gate is shut by then. May be NULL.
     void (*failed)(void *context, int error);
     void *context;
+    struct lost_data *lost_data; // NULL: none is known
 };
 
 // What a volume needs from its wiring; all of it outlives the volume.

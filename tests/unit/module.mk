@@ -394,6 +394,11 @@ tests/unit/test_operation_clone_SOURCES   := tests/unit/fs/operations/test_opera
 tests/unit/test_operation_clone_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_clone_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_operation_medium
+tests/unit/test_operation_medium_SOURCES   := tests/unit/fs/operations/test_operation_medium.c $(OPERATION_WORLD)
+tests/unit/test_operation_medium_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_operation_medium_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_operation_walk
 tests/unit/test_operation_walk_SOURCES   := tests/unit/fs/operations/test_operation_walk.c $(OPERATION_WORLD)
 tests/unit/test_operation_walk_LIBRARIES := $(OPERATION_LIBRARIES)

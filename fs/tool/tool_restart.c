@@ -11,11 +11,11 @@
 #include "base/host/local_socket.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/client/file_names.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/supervisor_link.h"
-#include "fs/tool/top/file_names.h"
 
 enum { SILENCE_MS = 3000, SEARCH_MS = 10000, RESTORE_ASKS = 300000 / CONTROL_PATIENCE_MS };
 

@@ -7,8 +7,8 @@
 
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/client/file_names.h"
 #include "fs/tool/top/answers.h"
-#include "fs/tool/top/file_names.h"
 
 // lunvm ties each export to the VM's folder /run/lunvm/NAME-INODE, with a NAME of at most 40 bytes.
 #define LUNVM_RUN_PREFIX "/run/lunvm/"

@@ -7,9 +7,9 @@
 #include "base/cli/table.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/client/file_names.h"
 #include "fs/client/tool.h"
 #include "fs/tool/top/answers.h"
-#include "fs/tool/top/file_names.h"
 #include "fs/tool/top/holders.h"
 
 enum { SEARCH_MS = 3000 };

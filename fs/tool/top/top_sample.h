@@ -10,8 +10,8 @@
 #include <limits.h>
 #include <stdint.h>
 
+#include "fs/client/file_names.h"
 #include "fs/client/tool_target.h"
-#include "fs/tool/top/file_names.h"
 
 // Zeroed, with a target.
 struct top_sampler {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/top/file_names.h"
+#include "fs/client/file_names.h"
 
 #include <dirent.h>
 #include <fcntl.h>

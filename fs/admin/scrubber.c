@@ -10,12 +10,14 @@
 #include "base/error.h"
 #include "base/event_log.h"
 #include "base/runtime/coroutine.h"
+#include "fs/admin/data_scrub.h"
 #include "fs/cache/cache.h"
 #include "fs/files/live_inode.h"
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/orphans.h"
+#include "fs/volume/lost_data.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -25,6 +27,8 @@ struct scrubber {
     struct scrub_limits limits;
     struct lock_set held;
     bool is_running, is_stopped;
+    bool reads_data;
+    struct data_scrub data;
     int result;
     uint64_t begun_ns, ended_ns;
     char *lines[SCRUBBER_LINES_MAX];
@@ -166,12 +170,19 @@ static void found(void *context, const char *line)
     scrubber->line_count++;
 }
 
+static int read_data(void *context, uint64_t inode)
+{
+    struct scrubber *scrubber = context;
+    return data_scrub_file(&scrubber->data, inode);
+}
+
 static const struct scrub_hooks hooks = {
     .take = take,
     .drop = drop,
     .find_entry = find_entry,
     .find_orphan = find_orphan,
     .found = found,
+    .read_data = read_data,
 };
 
 static uint64_t now_ns(const struct scrubber *scrubber)
@@ -185,6 +196,7 @@ static void run(void *argument)
     struct scrub_status status;
     coroutine_enter_background(scrubber->volume->scheduler);
     scrubber->result = scrub_run(scrubber->scrub);
+    data_scrub_deinit(&scrubber->data);
     scrubber->ended_ns = now_ns(scrubber);
     scrubber->is_running = false;
     scrub_status_get(scrubber->scrub, &status);
@@ -212,7 +224,7 @@ void scrubber_set_limits(struct scrubber *scrubber, struct scrub_limits limits)
     scrubber->limits = limits;
 }
 
-int scrubber_start(struct scrubber *scrubber, uint64_t blocks_per_second)
+static int start(struct scrubber *scrubber, uint64_t blocks_per_second, bool reads_data)
 {
     struct volume *volume = scrubber->volume;
     if (scrubber->is_running)
@@ -228,12 +240,27 @@ int scrubber_start(struct scrubber *scrubber, uint64_t blocks_per_second)
         .hooks = &hooks,
         .context = scrubber,
         .blocks_per_second = blocks_per_second,
+        .reads_data = reads_data,
         .limits = scrubber->limits,
     });
+    scrubber->reads_data = reads_data;
+    scrubber->data = (struct data_scrub){.volume = volume, .scrub = scrubber->scrub};
+    if (reads_data)
+        lost_data_forget(volume);
     scrubber->begun_ns = now_ns(scrubber);
     scrubber->is_running = true;
     coroutine_start(volume->scheduler, "scrub", run, scrubber);
     return 0;
+}
+
+int scrubber_start(struct scrubber *scrubber, uint64_t blocks_per_second)
+{
+    return start(scrubber, blocks_per_second, false);
+}
+
+int scrubber_start_with_data(struct scrubber *scrubber, uint64_t blocks_per_second)
+{
+    return start(scrubber, blocks_per_second, true);
 }
 
 void scrubber_cancel(struct scrubber *scrubber)
@@ -274,6 +301,7 @@ void scrubber_status_get(const struct scrubber *scrubber, struct scrubber_status
 {
     *status = (struct scrubber_status){
         .is_running = scrubber->is_running,
+        .reads_data = scrubber->reads_data,
         .result = scrubber->result,
         .line_count = scrubber->line_count,
     };

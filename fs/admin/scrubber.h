@@ -17,6 +17,7 @@ enum { SCRUBBER_LINES_MAX = 1000 }; // kept; more are counted and logged
 struct scrubber_status {
     struct scrub_status scrub;
     bool is_running;
+    bool reads_data;
     int result; // of the last run: 0, -ECANCELED or an error; if it does not run
     uint64_t elapsed_ns;
     uint64_t line_count; // that were kept
@@ -30,6 +31,8 @@ void scrubber_free(struct scrubber *scrubber);
 void scrubber_set_limits(struct scrubber *scrubber, struct scrub_limits limits); // of later runs
 // A new run; what the last one found is forgotten. -EALREADY if one is under way.
 int scrubber_start(struct scrubber *scrubber, uint64_t blocks_per_second);
+// The same, and it then reads the data of all files. The volume's list of lost data begins anew.
+int scrubber_start_with_data(struct scrubber *scrubber, uint64_t blocks_per_second);
 // The run ends soon. Does not wait.
 void scrubber_cancel(struct scrubber *scrubber);
 // No run is under way when it returns, and none begins. Waits.

@@ -42,6 +42,7 @@
 #include "fs/protocol/mount_options.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/gated_device.h"
+#include "fs/volume/lost_data.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -56,6 +57,19 @@ static void add_needs_fsck(const struct status_source *source, struct json_objec
     const struct volume *volume = source->volume;
     bool is_damaged = volume->damage != NULL && damage_is_known(volume->damage);
     json_add_flag(result, "needs_fsck", is_damaged || volume->geometry.state != 0);
+}
+
+static void add_lost_data(const struct status_source *source, struct json_object *result)
+{
+    const struct lost_data *lost = source->volume->lost_data;
+    struct json_object *rows = json_add_array(result, "unreadable_data");
+    for (unsigned i = 0; lost != NULL && i < lost->count; i++) {
+        struct json_object *row = json_append_object(rows);
+        json_add_number(row, "inode", lost->ranges[i].inode);
+        json_add_number(row, "offset", lost->ranges[i].file_block * BLOCK_BYTES);
+        json_add_number(row, "length", lost->ranges[i].block_count * BLOCK_BYTES);
+    }
+    json_add_flag(result, "unreadable_data_truncated", lost != NULL && lost->is_truncated);
 }
 
 // --- info ------------------------------------------------------------------------------------
@@ -269,6 +283,7 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
     json_add_number(result, "fence_ms", status.fence_ms);
     json_object_object_add(result, "warnings", lines_of(status.warnings));
     add_needs_fsck(source, result);
+    add_lost_data(source, result);
     json_object_object_add(result, "nodes", nodes);
     fenced_json_add(result, status.fenced, status.fenced_count);
     json_object_object_add(result, "why", lines_of(status.why));
@@ -493,9 +508,11 @@ static int handle_scrub(struct status_source *source, struct json_object *argume
         return -EAGAIN;
     }
     int error = status_scrub(source->scrubber, arguments, result, why);
-    if (error == 0)
-        add_needs_fsck(source, result);
-    return error;
+    if (error != 0)
+        return error;
+    add_needs_fsck(source, result);
+    add_lost_data(source, result);
+    return 0;
 }
 
 // --- exports -----------------------------------------------------------------------------------

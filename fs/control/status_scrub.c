@@ -22,6 +22,7 @@ static void look(const struct scrubber *scrubber, uint64_t from, struct json_obj
     struct scrubber_status status;
     scrubber_status_get(scrubber, &status);
     json_add_flag(result, "running", status.is_running);
+    json_add_flag(result, "data", status.reads_data);
     if (!status.is_running && status.result != 0)
         json_add_text(result, "ended_by", error_text(status.result));
     json_add_flag(result, "cancelled", !status.is_running && status.result == -ECANCELED);
@@ -46,7 +47,9 @@ int status_scrub(struct scrubber *scrubber, struct json_object *arguments,
     int error = 0;
     if (json_object_object_get_ex(arguments, "action", &word))
         action = json_object_get_string(word);
-    if (strcmp(action, "start") == 0)
+    if (strcmp(action, "start") == 0 && json_flag(arguments, "data"))
+        error = scrubber_start_with_data(scrubber, json_number(arguments, "blocks_per_second"));
+    else if (strcmp(action, "start") == 0)
         error = scrubber_start(scrubber, json_number(arguments, "blocks_per_second"));
     else if (strcmp(action, "stop") == 0)
         scrubber_cancel(scrubber);

@@ -2,6 +2,7 @@
 // Whether the volume has room, and is undamaged.
 #include <errno.h>
 #include <fts.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,6 +10,7 @@
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/client/tool_lost_data.h"
 #include "fs/client/tool_promised.h"
 #include "fs/doctor/check.h"
 #include "fs/protocol/control_client.h"
@@ -179,6 +181,28 @@ static void check_damage(const struct host_facts *host, const struct volume_fact
                  json_text(volume->answers, "device"));
 }
 
+static void check_unreadable(const struct host_facts *host, const struct volume_facts *volume)
+{
+    struct json_object *nodes = volume_facts_answer(volume, "nodes");
+    unsigned count = json_count(nodes, "unreadable_data");
+    (void)host;
+    if (count == 0)
+        return;
+    if (can_walk(volume))
+        tool_lost_data_name(nodes, volume->directory, SEARCH_MS);
+    for (unsigned i = 0; i < count && i < NAMED_MAX; i++) {
+        TEXT(line, PATH_MAX + 128);
+        tool_lost_data_to_text(nodes, i, &line);
+        check_finding(CHECK_ERROR, "%s", line.bytes);
+    }
+    if (count > NAMED_MAX)
+        check_finding(CHECK_ERROR, "%u more ranges are unreadable", count - NAMED_MAX);
+    check_remedy(
+        "Check the array, and rewrite or restore the data. Then run `lunfs scrub --data %s` "
+        "on this host, which renews the list.",
+        volume->directory);
+}
+
 const struct check space_checks[] = {
     {"space.full", "The volume is less than 90% full", FOR_MOUNT | NEEDS_INFO, check_full},
     {"space.overcommitted", "The volume can hold its thin files at their full size",
@@ -186,5 +210,7 @@ const struct check space_checks[] = {
     {"space.fragmented", "No disk would gain much from lunfs defrag",
      FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_fragmented},
     {"space.damage", "The volume is not marked as damaged", FOR_VOLUME | NEEDS_INFO, check_damage},
+    {"space.unreadable", "This host has met no unreadable data", FOR_MOUNT | NEEDS_NODES,
+     check_unreadable},
     {0},
 };

@@ -27,6 +27,7 @@ enum { MOUNT_REASON_BYTES = 256 };
 struct mount_health {
     enum mount_state state;
     bool needs_fsck;
+    bool has_lost_data;              // the answer to "nodes" lists it
     bool is_replaced;                // joining, and other nodes may have taken its disks meanwhile
     bool is_fully_responsive;        // running, and no node is stalled or being recovered
     char reason[MOUNT_REASON_BYTES]; // what the daemon waits for; may be empty

@@ -6,8 +6,30 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/client/tool_lost_data.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/mount_health.h"
+
+enum { SEARCH_MS = 2000 }; // for the names of files
+
+// On standard error, because scripts read the one line of the state.
+static void tell_lost_data(const struct cli_call *call, const char *directory,
+                           const struct mount_health *health, struct json_object *result)
+{
+    struct json_object *answer =
+        health->has_lost_data ? mount_health_ask(directory, "nodes", NULL) : NULL;
+    if (health->is_fully_responsive)
+        tool_lost_data_name(answer, directory, SEARCH_MS);
+    struct json_object *rows = json_add_array(result, "unreadable_data");
+    for (unsigned i = 0; i < json_count(answer, "unreadable_data"); i++) {
+        TEXT(line, PATH_MAX + 128);
+        json_object_array_add(rows, json_object_get(json_element(answer, "unreadable_data", i)));
+        tool_lost_data_to_text(answer, i, &line);
+        if (!cli_has(call, "json"))
+            tool_fail(0, "warning: %s", line.bytes);
+    }
+    json_object_put(answer);
+}
 
 static int run_health(const struct cli_call *call)
 {
@@ -26,6 +48,7 @@ static int run_health(const struct cli_call *call)
     struct json_object *result = tool_result_text("state", mount_state_name(health.state));
     json_add_flag(result, "needs_fsck", health.needs_fsck);
     json_add_text(result, "reason", health.reason);
+    tell_lost_data(call, directory, &health, result);
     tool_report(call, result, "%s%s", mount_state_name(health.state),
                 health.needs_fsck ? " needs-fsck" : "");
     return health.state == MOUNT_RUNNING ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
@@ -37,7 +60,8 @@ const struct cli_command tool_health_command = {
     .summary = "Print the state of a mount in one word",
     .notes = "The word is running, waiting (for quorum or another node), stalled (the LUN does not "
              "respond), joining, dead (the daemon is gone) or unmounted. The exit status is 0 only "
-             "for running. The volume is not accessed.",
+             "for running. Data that this node has found unreadable is listed on standard error. "
+             "The volume is accessed only to name those files, for at most 2 s.",
     .examples = "lunfs health /vm\n",
     .options = {cli_json_options},
     .run = run_health,

@@ -15,6 +15,7 @@
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/client/tool_lost_data.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
 
@@ -23,11 +24,12 @@ enum {
     RATE_MIB_DEFAULT = 20,
     RATE_MIB_MAX = 1 << 20,
     MIB = 1 << 20,
+    SEARCH_MS = 600000, // for the names of files
 };
 
 struct scrubbing {
     struct tool_target target;
-    bool is_json;
+    bool is_json, reads_data;
     uint64_t bytes_per_s;
     struct stop_request stop;
     struct progress progress;
@@ -42,6 +44,7 @@ static struct json_object *ask(struct scrubbing *scrubbing, const char *action)
     json_add_text(arguments, "action", action);
     json_add_number(arguments, "from", scrubbing->seen);
     json_add_number(arguments, "blocks_per_second", scrubbing->bytes_per_s / BLOCK_BYTES);
+    json_add_flag(arguments, "data", scrubbing->reads_data);
     // A second start would be refused.
     struct json_object *answer = strcmp(action, "start") == 0
                                      ? tool_target_ask(&scrubbing->target, "scrub", arguments)
@@ -119,6 +122,18 @@ static void print_left_out(struct json_object *answer)
         puts("quotas changed during the scrub: quota usage was not cross-checked");
 }
 
+static void print_lost_data(struct json_object *answer)
+{
+    unsigned count = json_count(answer, "unreadable_data");
+    for (unsigned i = 0; i < count; i++) {
+        TEXT(line, PATH_MAX + 128);
+        tool_lost_data_to_text(answer, i, &line);
+        escape_printf("%s\n", line.bytes);
+    }
+    if (json_flag(answer, "unreadable_data_truncated"))
+        puts("see the log for more unreadable ranges");
+}
+
 static void print_end(const struct scrubbing *scrubbing, struct json_object *answer)
 {
     unsigned long long problems = json_number(answer, "problems");
@@ -127,6 +142,10 @@ static void print_end(const struct scrubbing *scrubbing, struct json_object *ans
     if (problems > scrubbing->seen)
         printf("see the log for %llu more problem%s\n", problems - scrubbing->seen,
                plural_s(problems - scrubbing->seen));
+    if (json_flag(answer, "data")) {
+        print_lost_data(answer);
+        problems += json_count(answer, "unreadable_data");
+    }
     escape_printf("%s: ", scrubbing->target.name);
     if (problems == 0)
         printf("no problems in %llu block%s", blocks, plural_s(blocks));
@@ -143,9 +162,19 @@ static int end(struct scrubbing *scrubbing, struct json_object *answer)
 {
     bool is_whole = json_text(answer, "ended_by")[0] == '\0';
     bool has_problems = json_number(answer, "problems") > 0;
+    if (json_flag(answer, "data")) {
+        tool_lost_data_name(answer, scrubbing->target.name, SEARCH_MS);
+        has_problems = has_problems || json_count(answer, "unreadable_data") > 0;
+    }
     if (!is_whole)
         tool_fail(0, "%s: the scrub is incomplete: %s", scrubbing->target.name,
                   json_text(answer, "ended_by"));
+    if (scrubbing->reads_data && !json_flag(answer, "data")) {
+        tool_fail(
+            0, "%s: no data was read: a scrub without --data was running, or the daemon is too old",
+            scrubbing->target.name);
+        is_whole = false;
+    }
     if (scrubbing->is_json) {
         json_object_object_add(answer, "lines", json_object_get(scrubbing->lines));
         tool_print_json(json_object_get(answer));
@@ -174,7 +203,8 @@ static bool take_rate(const struct cli_call *call, uint64_t *bytes_per_s)
 
 static int run_scrub(const struct cli_call *call)
 {
-    struct scrubbing scrubbing = {.is_json = cli_has(call, "json"), .what = ""};
+    struct scrubbing scrubbing = {
+        .is_json = cli_has(call, "json"), .reads_data = cli_has(call, "data"), .what = ""};
     if (!take_rate(call, &scrubbing.bytes_per_s))
         return TOOL_EXIT_USAGE;
     if (!tool_find(call->operands[0], &scrubbing.target))
@@ -195,6 +225,7 @@ static int run_scrub(const struct cli_call *call)
 }
 
 static const struct cli_option scrub_options[] = {
+    {.name = "data", .help = "Also read the data of all files, and list what is unreadable"},
     {.name = "rate",
      .value = "RATE",
      .help = "Read at most this much per second, in MiB if it has no unit; 0 for no limit "
@@ -207,7 +238,7 @@ const struct cli_command tool_scrub_command = {
     .operands = "MOUNT",
     .summary = "Check all metadata of a mounted volume",
     .examples = "lunfs scrub /vm\n"
-                "lunfs scrub /vm --rate 5M\n",
+                "lunfs scrub /vm --data --rate 200M\n",
     .options = {scrub_options, cli_json_options},
     .run = run_scrub,
 };

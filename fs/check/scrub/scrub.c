@@ -498,6 +498,26 @@ void scrub_free(struct scrub *scrub)
 }
 
 // The order is what relations need (fs/check/scrub/scrub_relations.c).
+int scrub_count_reads(struct scrub *scrub, uint64_t block_count)
+{
+    scrub->online.blocks_read += block_count;
+    return scrub_breathe(scrub);
+}
+
+static int read_data(struct scrub *scrub)
+{
+    const struct scrub_config *config = &scrub->config;
+    int result = 0;
+    scrub_begin(scrub, "file data", scrub->check.inodes.count);
+    for (size_t i = 0; i < scrub->check.inodes.count && result == 0; i++) {
+        const struct inode_record *record = &scrub->check.inodes.records[i];
+        if (record->type == DT_REG)
+            result = config->hooks->read_data(config->context, record->number);
+        scrub->status.done = i + 1;
+    }
+    return result;
+}
+
 int scrub_run(struct scrub *scrub)
 {
     static int (*const looks[])(struct scrub * scrub) = {
@@ -510,6 +530,8 @@ int scrub_run(struct scrub *scrub)
         result = looks[i](scrub);
     if (result == 0 && scrub->status.problem_count == 0)
         result = scrub_relations(scrub);
+    if (result == 0 && scrub->config.reads_data)
+        result = read_data(scrub);
     free_in_steps(scrub);
     return result != 0 ? result : scrub->check.read_error;
 }

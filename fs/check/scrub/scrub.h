@@ -71,6 +71,9 @@ struct scrub_hooks {
     int (*find_orphan)(void *context, uint32_t slot, uint64_t inode, struct scrub_promise *promise);
     // A line as fsck.lunfs prints it. Does not wait.
     void (*found)(void *context, const char *line);
+    // Reads what may still be a regular file, and calls scrub_count_reads. Nothing is held. 0 or an
+    // error. Waits.
+    int (*read_data)(void *context, uint64_t inode);
 };
 
 struct scrub_config { // what it points to outlives the scrub
@@ -81,6 +84,7 @@ struct scrub_config { // what it points to outlives the scrub
     const struct scrub_hooks *hooks;
     void *context;
     uint64_t blocks_per_second; // read at most; 0: as fast as the device is
+    bool reads_data;            // of all files, at the end
     struct scrub_limits limits;
 };
 
@@ -100,6 +104,8 @@ struct scrub *scrub_new(const struct scrub_config *config);
 void scrub_free(struct scrub *scrub);
 // 0, whatever was found; -ECANCELED; the error of a hook. Waits.
 int scrub_run(struct scrub *scrub);
+// For read_data: counts blocks that it has read, and keeps the rate. 0 or -ECANCELED. Waits.
+int scrub_count_reads(struct scrub *scrub, uint64_t block_count);
 // The run ends soon.
 void scrub_cancel(struct scrub *scrub);
 void scrub_status_get(const struct scrub *scrub, struct scrub_status *status);

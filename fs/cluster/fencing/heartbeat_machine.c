@@ -126,7 +126,8 @@ static const struct heartbeat_io *ask(struct heartbeat_machine *machine,
         .block = type == HEARTBEAT_IO_READ_CLAIM ? FORMAT_CLAIM_BLOCK : block,
         .buffer = machine->buffer,
         .is_write = type == HEARTBEAT_IO_WRITE_BEAT || type == HEARTBEAT_IO_WRITE_MAILBOX ||
-                    type == HEARTBEAT_IO_WRITE_NOTE || type == HEARTBEAT_IO_WRITE_FREE,
+                    type == HEARTBEAT_IO_WRITE_NOTE || type == HEARTBEAT_IO_WRITE_FREE ||
+                    type == HEARTBEAT_IO_WRITE_BLANK,
     };
     return &machine->io;
 }
@@ -225,12 +226,32 @@ static bool note_is_due(const struct heartbeat_machine *machine, const struct he
     return !slot->note_yields || has_looked || SABOTAGE(heartbeat_yield_unread);
 }
 
+// An unreadable heartbeat is no silence (rule 133), but zeros that stay are. They may replace a
+// beat:
+//
+//   beat ── note durable ── zeros ── c: the first read that shows them ── L + drift + io_max
+//
+// One that gave a lease landed before the note, and so before c. The victim's times must be known.
+static bool blank_is_due(const struct heartbeat_slot *slot)
+{
+    const struct lease_sighting *seen = &slot->watch.last_valid;
+    return slot->is_unreadable && slot->fences && slot->note_written &&
+           slot->fence_verdict == LEASE_FENCE_WAITING && seen->is_valid &&
+           seen->incarnation == slot->fence.incarnation;
+}
+
 // The orders of the core: notes first, a victim may be writing.
 static const struct heartbeat_io *next_order(struct heartbeat_machine *machine, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < machine->config.geometry->slot_count; i++)
         if (note_is_due(machine, &machine->slots[i], now_ns))
             return ask_note(machine, i, now_ns);
+    for (uint32_t i = 0; i < machine->config.geometry->slot_count; i++) {
+        if (!blank_is_due(&machine->slots[i]))
+            continue;
+        memset(machine->buffer, 0, BLOCK_BYTES);
+        return ask(machine, HEARTBEAT_IO_WRITE_BLANK, i, now_ns);
+    }
     for (uint32_t i = 0; i < machine->config.geometry->slot_count; i++) {
         if (!machine->slots[i].frees || now_ns < machine->slots[i].free_at_ns)
             continue;
@@ -692,6 +713,7 @@ static void completed_look(struct heartbeat_machine *machine, int result, uint64
     struct heartbeat_slot *slot = &machine->slots[machine->io.slot];
     struct heartbeat_content content;
     struct lease_sighting sighting = {0};
+    slot->is_unreadable = medium_is_suspected(result);
     if (result != 0)
         return; // not seen is not silence: nothing is concluded from it
     if (heartbeat_decode(machine->buffer, machine->config.geometry, machine->io.slot, &content) ==
@@ -795,6 +817,9 @@ void heartbeat_machine_completed(struct heartbeat_machine *machine, int result, 
     case HEARTBEAT_IO_WRITE_FREE:
         completed_free(machine, result, now_ns);
         break;
+    case HEARTBEAT_IO_WRITE_BLANK:
+        machine->slots[machine->io.slot].is_unreadable = false; // the next look tells
+        break;
     }
     machine->io.type = HEARTBEAT_IO_NONE;
 }
@@ -844,6 +869,7 @@ void heartbeat_machine_fence(struct heartbeat_machine *machine, uint32_t slot, u
     victim->fence_verdict = LEASE_FENCE_WAITING;
     victim->note_wanted = true;
     victim->note_written = false;
+    victim->is_unreadable = false;
     victim->note_at_ns = yield_until_ns;
     victim->note_yields = yield_until_ns != 0;
     lease_fence_init(&victim->fence, incarnation);

@@ -65,6 +65,7 @@ enum heartbeat_io_type {
     HEARTBEAT_IO_READ_NOTE,     // ... read back
     HEARTBEAT_IO_READ_CLAIM,    // before an expired lease is renewed
     HEARTBEAT_IO_WRITE_FREE,    // `buffer` to the heartbeat block of a recovered `slot`
+    HEARTBEAT_IO_WRITE_BLANK,   // zeros to the unreadable heartbeat block of a victim
 };
 
 // One I/O at a time: `heartbeat_next` asks for it, `heartbeat_completed` takes what came of it.
@@ -97,6 +98,7 @@ struct heartbeat_slot {
     bool fences;      // a lease fence is under way
     bool note_wanted; // ... and its note is not durable yet
     bool note_written;
+    bool is_unreadable;     // its last read gave a medium error, and it was not written since
     bool note_yields;       // rule 26: only after a clean mailbox read that began after note_at_ns
     uint32_t fence_verdict; // enum lease_fence_verdict, of a fence that is under way or over
     uint64_t free_incarnation;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a heartbeat does before its first beat and after a stall; the rest of its life is the
 // simulator's.
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -267,6 +268,71 @@ static void test_old_read_does_not_end_a_fence(void **state)
     expect(HEARTBEAT_IO_WRITE_NOTE);
 }
 
+// --- an unreadable heartbeat (rule 133) ----------------------------------------------------------
+
+enum { VICTIM = SLOT + 1, VICTIM_LIFE = 8 };
+
+struct victim {
+    int error;          // of reads of its heartbeat
+    bool write_repairs; // that
+    bool has_note;
+    uint64_t blank_ns; // of the first write of its heartbeat; 0: none
+};
+
+static int serve(struct victim *victim, const struct heartbeat_io *io)
+{
+    struct mailbox_content note = {.victim_incarnation = victim->has_note ? VICTIM_LIFE : 0};
+    if (io->type == HEARTBEAT_IO_READ_MAILBOX || io->type == HEARTBEAT_IO_READ_NOTE)
+        mailbox_encode(buffer, &geometry, io->slot, &note);
+    victim->has_note |= io->type == HEARTBEAT_IO_WRITE_NOTE;
+    if (io->type == HEARTBEAT_IO_WRITE_BLANK) {
+        assert_true(victim->has_note);
+        victim->blank_ns = victim->blank_ns != 0 ? victim->blank_ns : now_ns;
+        victim->error = victim->write_repairs ? 0 : victim->error;
+    }
+    if (io->type != HEARTBEAT_IO_READ_SLOT)
+        return 0;
+    memset(buffer, 0, sizeof(buffer));
+    return victim->error;
+}
+
+// Whether the fence completes within a minute. The victim's last heartbeat was seen long ago.
+static bool is_fenced(struct victim *victim)
+{
+    setup(NULL);
+    read_mailbox(0);
+    read_slot(HEARTBEAT_FREE, OTHERS);
+    write_beat();
+    read_mailbox(0);
+    heartbeat_machine_watch(&machine, VICTIM, true);
+    expect(HEARTBEAT_IO_READ_SLOT);
+    look_at_victim(VICTIM_LIFE);
+    while (now_ns < 60 * SECOND_NS && machine.slots[VICTIM].fence_verdict != LEASE_FENCE_DONE) {
+        if (now_ns > 20 * SECOND_NS)
+            heartbeat_machine_fence(&machine, VICTIM, VICTIM_LIFE, 0, "it is silent");
+        const struct heartbeat_io *io = heartbeat_machine_next(&machine, now_ns);
+        if (io->type == HEARTBEAT_IO_NONE)
+            now_ns = io->wake_ns;
+        else
+            heartbeat_machine_completed(&machine, serve(victim, io), now_ns);
+    }
+    assert_int_equal(machine.end, HEARTBEAT_ALIVE);
+    return machine.slots[VICTIM].fence_verdict == LEASE_FENCE_DONE;
+}
+
+static void test_silence_counts_once_the_heartbeat_is_readable(void **state)
+{
+    struct victim repaired = {.error = -ENODATA, .write_repairs = true};
+    struct victim stuck = {.error = -ENODATA};
+    struct victim cut_off = {.error = -EIO, .write_repairs = true};
+    (void)state;
+    assert_true(is_fenced(&repaired));
+    assert_true(now_ns >= repaired.blank_ns + lease_silence_ns(&machine.config.lease));
+    assert_false(is_fenced(&stuck));
+    assert_false(is_fenced(&cut_off));
+    assert_int_equal(cut_off.blank_ns, 0);
+}
+
 // --- a large cluster (rule 72) -------------------------------------------------------------------
 
 static const struct geometry large = {.slot_count = HEARTBEAT_SLOTS_MAX, .slot_table_block = 32};
@@ -354,6 +420,7 @@ int main(void)
         TEST(test_old_probe_is_repeated),
         TEST(test_stall_timeout_ends_it),
         TEST(test_old_read_does_not_end_a_fence),
+        TEST(test_silence_counts_once_the_heartbeat_is_readable),
         TEST(test_reads_do_not_grow_with_the_cluster),
         TEST(test_a_silent_slot_is_read_at_the_full_rate),
     };

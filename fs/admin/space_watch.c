@@ -12,17 +12,20 @@
 #include "base/text.h"
 #include "fs/allocator/allocator.h"
 #include "fs/files/inode_table.h"
+#include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t interval_ns = UINT64_C(30000000000);
 static const unsigned thresholds[] = {20, 10, 5}; // % that are left
 enum { THRESHOLD_COUNT = sizeof(thresholds) / sizeof(thresholds[0]), SLACK = 2 };
 enum { LAST_BLOCKS = 256 };
+enum { LOOKS_PER_RETRY = 120 }; // of an orphan list that has failed, since each try logs the damage
 
 struct space_watch {
     struct environment_timer timer; // first
     struct volume *volume;
-    unsigned level;
+    unsigned level, look_count;
+    uint64_t failed_slots;
     bool is_looking, is_stopped;
     struct wait_queue idle;
 };
@@ -66,6 +69,10 @@ static void look(void *argument)
         tell(watch, summary.available_block_count);
     if (summary.available_block_count < LAST_BLOCKS) // a VM on another node may be waiting
         inode_table_return_unused(watch->volume->inodes);
+    if (++watch->look_count % LOOKS_PER_RETRY == 0)
+        watch->failed_slots = 0;
+    watch->failed_slots |=
+        operation_adopt_orphans(watch->volume, watch->failed_slots, &watch->is_stopped);
     watch->is_looking = false;
     if (!watch->is_stopped)
         environment_timer_arm(environment, &watch->timer,

@@ -2,6 +2,7 @@
 // Tells when free space runs short, before thin files run into its end: a line in the log with a
 // code that monitoring can wait for (LUNFS-1110), at 20, 10 and 5 % left, once each time; and one
 // when there is enough again. Every node that has the volume mounted tells.
+// At the same intervals it takes over the freeing that nodes have left unfinished (rule 135).
 #pragma once
 
 #include <stdint.h>

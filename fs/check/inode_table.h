@@ -23,6 +23,7 @@ enum {
     INODE_SEEN_HAS_WAY = 1u << 12, // ... and was found, or will be once lost ones are named
     INODE_SEEN_KEPT = 1u << 13,    // a directory that has its one entry (repair)
     INODE_SEEN_MAP_TREE = 1u << 14,
+    INODE_SEEN_DEFERRED = 1u << 15, // an orphan only for its debts and past extents
 };
 
 struct inode_record {

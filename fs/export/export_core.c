@@ -98,9 +98,9 @@ bool export_core_is_settled(const struct export_disk *disk)
 
 static int64_t run_once(struct export_core *core, struct export_request *request)
 {
-    uint64_t mark = operation_reclaim_mark(core->volume);
+    struct reclaim reclaim = operation_reclaim_begin(core->volume);
     int64_t result = run_and_settle(core, request);
-    if (export_space_is_missing(result) && operation_reclaim_since(core->volume, mark))
+    while (export_space_is_missing(result) && operation_reclaim_some(core->volume, &reclaim))
         result = run_and_settle(core, request);
     return result;
 }

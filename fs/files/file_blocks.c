@@ -11,6 +11,7 @@
 #include "fs/files/spare_blocks.h"
 #include "fs/maps/map_debts.h"
 #include "fs/maps/run_removal.h"
+#include "fs/maps/work_slice.h"
 #include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
 
@@ -349,7 +350,10 @@ static int remove_in_one_pass(struct remover remover, bool *has_removed)
         }
         *has_removed |= result == 0 && remover.last.block_count > 0;
         remover.last.block_count = 0;
-        coroutine_pause(remover.inode->volume->scheduler);
+        if (remover.inode->slice == NULL || !remover.has_more)
+            coroutine_pause(remover.inode->volume->scheduler);
+        else if (work_slice_pause(remover.inode, *has_removed) != 0)
+            return -ERESTART;
     } while (remover.has_more);
     return refusal;
 }
@@ -363,6 +367,7 @@ static int remove_all(struct inode *inode, uint64_t file_block, uint64_t block_c
     int result = -ENOSPC;
     while (result == -ENOSPC && has_removed)
         result = remove_in_one_pass(remover, &has_removed);
+    past_blocks_record_noted(inode);
     return result;
 }
 

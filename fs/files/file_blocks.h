@@ -33,7 +33,7 @@ bool file_blocks_lack_room(struct inode *inode, uint64_t block_count);
 // Takes away everything of [file_block, file_block + block_count), from the end towards the front,
 // in as many transactions as it takes: a crash leaves the front. Shared blocks lose an owner. An
 // extent whose removal needs a node that the volume lacks waits for the others, which may free one;
-// -ENOSPC if it is left in the end.
+// -ENOSPC if it is left in the end. -ERESTART (fs/maps/work_slice.h).
 int file_blocks_remove(struct inode *inode, uint64_t file_block, uint64_t block_count);
 // The same for a discard. It leaves the last margins alone where other owners keep all of the
 // blocks, because a guest can repeat that without end.

@@ -20,10 +20,16 @@
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
+#include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/past_blocks.h"
+#include "fs/format/format_map.h"
+#include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
+#include "fs/maps/work_slice.h"
 #include "fs/structures/inode.h"
+#include "fs/structures/orphan_mark.h"
 #include "fs/structures/orphans.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -33,6 +39,7 @@ struct size_change {
     struct inode *inode;
     uint64_t size;
     bool needs_flush; // the tail was zeroed
+    bool may_defer;
     struct extent_removal removal;
     struct orphan_list *orphans; // NULL: no intent
 };
@@ -47,7 +54,11 @@ static uint64_t blocks_of(uint64_t bytes)
 static int enter_list(struct transaction *t, const struct size_change *change)
 {
     struct inode *inode = change->inode;
-    inode_set_truncate_size(inode, change->size);
+    bool is_listed = orphan_mark_of(inode) != ORPHAN_MARK_NONE;
+    // One more byte is in the same block.
+    inode_set_truncate_size(inode, change->size + (change->size == FORMAT_TRUNCATE_NOTHING));
+    if (is_listed)
+        return 0;
     inode_set_orphan(inode, true, change->orphans->slot);
     change->orphans->root.space = &t->space;
     return orphan_list_insert(change->orphans, t->handle, inode->number, inode_generation(inode));
@@ -71,21 +82,10 @@ static int change_size(struct transaction *t, void *context)
     return 0;
 }
 
-static int leave_list(struct transaction *t, void *context)
-{
-    const struct size_change *change = context;
-    struct inode *inode = change->inode;
-    transaction_change_inode(t, inode);
-    inode_set_orphan(inode, false, 0);
-    inode_set_truncate_size(inode, 0);
-    change->orphans->root.space = &t->space;
-    return orphan_list_remove(change->orphans, t->handle, inode->number);
-}
-
-static int run_with_list(struct size_change *change, uint32_t slot,
-                         int (*body)(struct transaction *t, void *context))
+static int set_size_with_intent(struct size_change *change)
 {
     struct volume *volume = change->inode->volume;
+    uint32_t slot = volume->slot;
     struct orphan_list orphans;
     LOCK_SET(set);
     lock_set_add(&set, lock_name_orphans(slot), LOCK_EXCLUSIVE);
@@ -100,7 +100,7 @@ static int run_with_list(struct size_change *change, uint32_t slot,
         transaction_add_credits(&t, 1);
         transaction_add_cost(&t, orphan_list_cost(&orphans));
         change->orphans = &orphans;
-        result = transaction_run(&t, body, change);
+        result = transaction_run(&t, change_size, change);
         change->orphans = NULL;
         orphan_list_unload(&orphans);
     }
@@ -166,16 +166,39 @@ static int shrink_at_once(struct size_change *change)
     return result;
 }
 
+// I/O threads may have been shown the blocks behind the end since the truncation began.
 int file_size_settle(struct inode *inode)
 {
-    bool is_cut_short =
-        (inode_flags(inode) & INODE_FLAG_ORPHAN) != 0 && inode_link_count(inode) > 0;
-    if (!is_cut_short)
+    if (orphan_mark_of(inode) != ORPHAN_MARK_TRUNCATION)
         return 0;
-    struct size_change change = {.inode = inode};
+    open_inode_drain(open_inode_find(inode->volume, inode->number));
     int result =
         file_blocks_remove(inode, blocks_of(inode_truncate_size(inode)), EXTENT_FILE_BLOCKS);
-    return result != 0 ? result : run_with_list(&change, inode_orphan_slot(inode), leave_list);
+    if (result == 0)
+        result = orphan_mark_remove(inode);
+    if (result == 0)
+        past_blocks_record(inode);
+    return result;
+}
+
+static bool is_freezing_here(struct work_slice *slice)
+{
+    return cluster_lock_is_held(slice->locks->entries[0].lock, LOCK_EXCLUSIVE);
+}
+
+// The kernel's truncations are let in while a freeze begins, and do not hold its lock.
+static int settle_until_freeze(struct inode *inode)
+{
+    struct freeze_gate *gate = inode->volume->freeze_gate;
+    struct lock_set freeze = {.entries = {{lock_name_freeze(), LOCK_SHARED, gate->lock}},
+                              .count = 1};
+    struct work_slice slice = {.locks = &freeze, .must_end = is_freezing_here};
+    inode->slice = &slice;
+    int result = file_size_settle(inode);
+    inode->slice = NULL;
+    if (result == -ERESTART)
+        past_blocks_resume(inode->volume, inode->number, inode_generation(inode));
+    return result == -ERESTART ? 0 : result;
 }
 
 static int set_size_alone(struct size_change *change)
@@ -200,13 +223,15 @@ static int shrink_with_intent(struct size_change *change)
     struct inode *inode = change->inode;
     if (inode_link_count(inode) == 0 || SABOTAGE(truncate_without_intent))
         return shrink_unlinked(change);
-    int result = run_with_list(change, inode->volume->slot, change_size);
-    return result != 0 ? result : file_size_settle(inode);
+    int result = set_size_with_intent(change);
+    if (result != 0)
+        return result;
+    return change->may_defer ? settle_until_freeze(inode) : file_size_settle(inode);
 }
 
-static int shrink(struct inode *inode, struct open_inode *open, uint64_t size)
+static int shrink(struct inode *inode, struct open_inode *open, uint64_t size, bool may_defer)
 {
-    struct size_change change = {.inode = inode, .size = size};
+    struct size_change change = {.inode = inode, .size = size, .may_defer = may_defer};
     open_inode_drain(open);
     int result = shrink_at_once(&change);
     if (result == -ERROR_JOURNAL_FULL || result == -ENOSPC)
@@ -227,7 +252,8 @@ static int grow(struct inode *inode, struct open_inode *open, uint64_t size)
     return result != 0 ? result : set_size_alone(&change);
 }
 
-static int resize_blocks(struct inode *inode, struct open_inode *open, uint64_t size)
+static int resize_blocks(struct inode *inode, struct open_inode *open, uint64_t size,
+                         bool may_defer)
 {
     uint64_t old = open_inode_size(open, inode);
     // The order of first writes and sizes is the flush's business: what is in memory goes first.
@@ -235,11 +261,11 @@ static int resize_blocks(struct inode *inode, struct open_inode *open, uint64_t 
     if (result != 0)
         return result;
     if (size < old)
-        return shrink(inode, open, size);
+        return shrink(inode, open, size, may_defer);
     return grow(inode, open, size);
 }
 
-static int resize(struct inode *inode, struct open_inode *open, uint64_t size)
+static int resize(struct inode *inode, struct open_inode *open, uint64_t size, bool may_defer)
 {
     int is_inline = file_is_inline(inode);
     if (is_inline < 0)
@@ -249,17 +275,27 @@ static int resize(struct inode *inode, struct open_inode *open, uint64_t size)
         return file_inline_resize(inode, size);
     }
     int result = is_inline ? file_inline_to_block(inode) : 0;
-    return result != 0 ? result : resize_blocks(inode, open, size);
+    return result != 0 ? result : resize_blocks(inode, open, size, may_defer);
 }
 
-int file_size_set(struct inode *inode, struct open_inode *open, uint64_t size)
+static int set_size(struct inode *inode, struct open_inode *open, uint64_t size, bool may_defer)
 {
     if (size > FORMAT_FILE_BYTES_MAX)
         return -EFBIG;
     int result = file_size_settle(inode);
     if (result == 0)
-        result = resize(inode, open, size);
+        result = resize(inode, open, size, may_defer);
     if (result == 0 && open != NULL)
         pass_grow(&open->pass, size);
     return result;
+}
+
+int file_size_set(struct inode *inode, struct open_inode *open, uint64_t size)
+{
+    return set_size(inode, open, size, false);
+}
+
+int file_size_set_or_defer(struct inode *inode, struct open_inode *open, uint64_t size)
+{
+    return set_size(inode, open, size, true);
 }

@@ -5,13 +5,13 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/room_file.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/maps/map_free.h"
+#include "fs/maps/work_slice.h"
 #include "fs/structures/inode.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/orphans.h"
@@ -122,7 +122,8 @@ static int remove_xattrs(struct inode *inode)
         transaction_add_credits(&t, 1);
         transaction_add_cost(&t, xattr_step_cost(inode));
         result = transaction_run(&t, change_xattrs, &removal);
-        coroutine_pause(inode->volume->scheduler);
+        if (result == 0 && removal.has_more)
+            result = work_slice_pause(inode, true);
     }
     return result;
 }

@@ -17,5 +17,5 @@ int inode_adopt_orphan(struct inode *inode);
 // Frees an orphan in as many transactions as it takes; after a crash in between it is still one.
 // LOCK_OPEN and LOCK_INODE are held EXCLUSIVE, no link is left, and the inode says so in place (see
 // fs/files/reaper.h). A room that is in use stays (room_file.h). Unloads the inode in any case.
-// Waits.
+// -ERESTART: `inode->slice` is over, and another call continues. Waits.
 int inode_free(struct inode *inode);

@@ -110,7 +110,8 @@ int live_inode_next_orphan(struct volume *volume, uint32_t slot, uint64_t after,
     return result;
 }
 
-static int check_on_list(struct volume *volume, uint32_t slot, uint64_t number, uint64_t generation)
+int live_inode_check_listed(struct volume *volume, uint32_t slot, uint64_t number,
+                            uint64_t generation)
 {
     uint64_t found = 0, found_generation = 0;
     int result = live_inode_next_orphan(volume, slot, number - 1, &found, &found_generation);
@@ -130,7 +131,7 @@ int live_inode_load_orphan(struct inode *inode, struct volume *volume, uint64_t 
         (le32_get(disk.flags) & INODE_FLAG_ORPHAN) == 0 ||
         le32_get(disk.orphan_slot) >= volume->geometry.slot_count)
         return -ESTALE;
-    result = check_on_list(volume, le32_get(disk.orphan_slot), number, generation);
+    result = live_inode_check_listed(volume, le32_get(disk.orphan_slot), number, generation);
     return result != 0 ? result : inode_load(inode, volume, number);
 }
 

@@ -72,6 +72,9 @@ bool live_inode_is_cached_unlinked(struct volume *volume, uint64_t number, uint6
 // Waits.
 int live_inode_next_orphan(struct volume *volume, uint32_t slot, uint64_t after, uint64_t *number,
                            uint64_t *generation);
+// 0 if that list has the inode in that generation; -ESTALE if not. Takes the list's lock. Waits.
+int live_inode_check_listed(struct volume *volume, uint32_t slot, uint64_t number,
+                            uint64_t generation);
 
 // Takes LOCK_INODE alone and loads, as live_inode_load. On error nothing is held.
 int live_inode_acquire(struct inode *inode, struct lock_set *set, struct volume *volume,

@@ -20,6 +20,7 @@
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
+#include "fs/files/past_blocks.h"
 #include "fs/files/receipts.h"
 #include "fs/files/shown_extents.h"
 #include "fs/files/write_offers.h"
@@ -370,6 +371,7 @@ static int flush_all(struct open_inode *open, struct inode *inode)
             break;
         coroutine_pause(open->volume->scheduler);
     }
+    past_blocks_record_noted(inode);
     return result;
 }
 

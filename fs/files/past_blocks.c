@@ -10,16 +10,21 @@
 #include "base/memory.h"
 #include "base/sabotage.h"
 #include "fs/allocator/allocator_usage.h"
+#include "fs/files/file_size.h"
+#include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/reaper.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/maps/debt_batch.h"
 #include "fs/maps/extent_sweep.h"
+#include "fs/maps/work_slice.h"
 #include "fs/structures/map_tree.h"
+#include "fs/structures/orphan_mark.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 
@@ -27,10 +32,13 @@ enum {
     WORKERS_MAX = 4,
     LOCKED_STEPS_MAX = 64, // of past_blocks_return
     MISSES_MAX = 8,        // then a step waits for its groups under the inode's lock
+    STOP_SLICES_MAX = 64,  // of all files together. Guests may be waiting for the next worker
+    // A node that writes the file has taken it to its own list by then.
+    REST_TICKS = 3,
+    REST_DOUBLINGS_MAX = 8, // after errors other than a lack of space
 };
 
-// Guests may be waiting for the next worker.
-static const uint64_t stop_patience_ns = 10000000000;
+static const uint64_t tick_ns = 5000000000;
 
 struct job {
     uint64_t number;
@@ -40,20 +48,166 @@ struct job {
     bool is_sweeping;
     bool has_paid, lacks_space; // the last batch of debts
     bool has_begun;
+    uint64_t generation; // of the file if it has been on our list; else 0
+    bool is_managed;     // by the workers, which keep the mark up to date
+    bool is_owed;        // this node has made work that it could not record
+    bool is_resumed;     // the next slice fetches the file's lock, if the list still has the file
+    bool has_lists;      // their locks were fetched, so the next slice may wait for them
+    bool has_looked;     // whether the mark is on our list
+    unsigned rest_ticks; // 0: it does not rest
+    unsigned error_count;
     unsigned miss_count; // steps in a row for which a group's lock was not here
     UT_hash_handle by_number;
     TAILQ_ENTRY(job) link;
 };
 
 struct past_blocks {
+    struct environment_timer timer; // first; armed while jobs rest
     struct volume *volume;
     struct job *jobs;
     TAILQ_HEAD(, job) queue; // those that no worker has; they take turns
+    TAILQ_HEAD(, job) resting;
     unsigned worker_count;
     bool is_stopping;
-    uint64_t stop_ns; // boot clock: when the work ends then
+    unsigned stop_slices_left;
     struct wait_queue ended;
 };
+
+// --- jobs ----------------------------------------------------------------------------------------
+
+static struct job *find_job(struct past_blocks *past, uint64_t number)
+{
+    struct job *job;
+    HASH_FIND(by_number, past->jobs, &number, sizeof(number), job);
+    return job;
+}
+
+static struct job *job_new(struct past_blocks *past, uint64_t number)
+{
+    struct job *job = memory_new(sizeof(*job));
+    job->number = number;
+    job->is_managed = true;
+    HASH_ADD(by_number, past->jobs, number, sizeof(number), job);
+    return job;
+}
+
+static void job_end(struct job *job)
+{
+    debt_batch_end(&job->debts);
+    extent_sweep_end(&job->sweep);
+    job->is_sweeping = false;
+}
+
+static void job_free(struct past_blocks *past, struct job *job)
+{
+    CHECK(past->jobs != NULL);
+    HASH_DELETE(by_number, past->jobs, job);
+    job_end(job);
+    free(job);
+}
+
+static struct job *start(struct past_blocks *past, uint64_t number);
+
+static void arm(struct past_blocks *past)
+{
+    struct environment *environment = past->volume->environment;
+    environment_timer_arm(environment, &past->timer, environment_boot_ns(environment) + tick_ns);
+}
+
+static void rest(struct past_blocks *past, struct job *job)
+{
+    job_end(job);
+    job->has_begun = job->has_looked = job->has_lists = false;
+    job->rest_ticks = REST_TICKS << MIN(job->error_count, REST_DOUBLINGS_MAX);
+    if (TAILQ_EMPTY(&past->resting))
+        arm(past);
+    TAILQ_INSERT_TAIL(&past->resting, job, link);
+}
+
+// --- the mark (rule 135) -------------------------------------------------------------------------
+
+// 1, 0 or an error.
+static int has_work(struct inode *inode)
+{
+    struct format_debt debt;
+    uint64_t end;
+    int result = map_tree_oldest_debt(inode, &debt);
+    if (result != -ENOENT)
+        return result == 0 ? 1 : result;
+    result = extent_map_end(inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END, &end);
+    return result != 0 ? result : end > FORMAT_FILE_PAST_BLOCK;
+}
+
+static bool may_mark(const struct inode *inode)
+{
+    return inode_link_count(inode) > 0 && orphan_mark_of(inode) == ORPHAN_MARK_NONE &&
+           inode_size(inode) < FORMAT_TRUNCATE_NOTHING;
+}
+
+// Whatever is on our list has a job. If this fails, the job tries again.
+void past_blocks_record(struct inode *inode)
+{
+    struct volume *volume = inode->volume;
+    struct past_blocks *past = inode_table_past_blocks(volume);
+    if (!may_mark(inode) || has_work(inode) != 1)
+        return;
+    if (!orphan_mark_list_is_free(volume, volume->slot) || orphan_mark_add_past(inode) != 0) {
+        struct job *job = start(past, inode->number);
+        if (job != NULL) {
+            job->is_owed = true;
+            job->has_looked = false;
+            job->generation = 0;
+        }
+        return;
+    }
+    struct job *job = find_job(past, inode->number);
+    if (job == NULL && !past->is_stopping) {
+        job = job_new(past, inode->number);
+        rest(past, job);
+    }
+    if (job != NULL)
+        job->generation = inode_generation(inode);
+}
+
+void past_blocks_record_noted(struct inode *inode)
+{
+    const struct open_inode *open = open_inode_find(inode->volume, inode->number);
+    if (open != NULL && open->has_past)
+        past_blocks_record(inode);
+}
+
+// The file is on a list as long as it has work, and on ours as long as we do that. 0; -ENOENT: no
+// work is left; -EAGAIN: nothing was changed, because the lock of list `*slot` or of ours is in
+// use.
+static int update_mark(struct job *job, struct inode *inode, uint32_t *slot)
+{
+    struct volume *volume = inode->volume;
+    enum orphan_mark mark = orphan_mark_of(inode);
+    int is_left = mark == ORPHAN_MARK_TRUNCATION ? 1 : has_work(inode);
+    if (is_left < 0)
+        return is_left;
+    *slot = mark != ORPHAN_MARK_NONE ? inode_orphan_slot(inode) : volume->slot;
+    bool has_failed = job->has_looked && job->generation == 0;
+    bool adds = is_left && may_mark(inode) && !has_failed,
+         removes = !is_left && mark != ORPHAN_MARK_NONE;
+    // Once only, or two nodes that write the file would take it from each other in each slice.
+    bool adopts = is_left && *slot != volume->slot && !job->has_looked;
+    if ((adds || removes || adopts) && !job->has_lists &&
+        !(orphan_mark_list_is_free(volume, *slot) &&
+          (!adopts || orphan_mark_list_is_free(volume, volume->slot))))
+        return -EAGAIN;
+    job->has_lists = false;
+    job->has_looked = true;
+    inode->is_tidying = true;
+    int result = adds      ? orphan_mark_add_past(inode)
+                 : removes ? orphan_mark_remove(inode)
+                 : adopts  ? inode_adopt_orphan(inode)
+                           : 0;
+    inode->is_tidying = false;
+    job->generation = orphan_mark_of(inode) != ORPHAN_MARK_NONE ? inode_generation(inode) : 0;
+    // A list that is damaged or lacks a node does not keep the work from being done.
+    return is_left ? 0 : result != 0 ? result : -ENOENT;
+}
 
 // --- one step ------------------------------------------------------------------------------------
 
@@ -108,12 +262,6 @@ static int sweep_some(struct job *job, struct open_inode *open, struct inode *in
     return result;
 }
 
-static void job_end(struct job *job)
-{
-    debt_batch_end(&job->debts);
-    extent_sweep_end(&job->sweep);
-}
-
 // Either batch may free the node that the other lacks, so the work ends when neither gets on.
 static int step_in_turn(struct job *job, struct open_inode *open, struct inode *inode)
 {
@@ -135,7 +283,6 @@ static int step_in_turn(struct job *job, struct open_inode *open, struct inode *
     else if (job->lacks_space || sweep->lacks_space)
         result = -ENOSPC;
     job_end(job);
-    job->is_sweeping = false;
     return result;
 }
 
@@ -153,13 +300,17 @@ static int step(struct job *job, struct open_inode *open, struct inode *inode)
 
 int past_blocks_return(struct open_inode *open, struct inode *inode)
 {
+    struct volume *volume = inode->volume;
     struct job job = {.number = inode->number};
     int result = 0;
-    for (unsigned i = 0; i < LOCKED_STEPS_MAX && (result = step(&job, open, inode)) == 0; i++)
-        coroutine_pause(inode->volume->scheduler);
+    for (unsigned i = 0; i < LOCKED_STEPS_MAX && (result = step(&job, open, inode)) == 0 &&
+                         freeze_lets_write(volume->freeze);
+         i++)
+        coroutine_pause(volume->scheduler);
     job_end(&job);
-    if (result == 0)
-        past_blocks_start(inode->volume, inode->number);
+    past_blocks_record(inode);
+    if (result == 0 || orphan_mark_of(inode) != ORPHAN_MARK_NONE)
+        past_blocks_start(volume, inode->number);
     return result == -ENOENT ? 0 : result;
 }
 
@@ -191,18 +342,62 @@ static void fetch_counts(struct volume *volume, const struct job *job, uint64_t 
     freeze_leave(volume->freeze);
 }
 
-// -ENOENT: nothing is left.
+static bool has_had_turn(struct work_slice *slice)
+{
+    return slice->has_advanced && slice->step_count >= WORK_SLICE_STEPS;
+}
+
+// 0 also if something is left.
+static int truncate_some(struct inode *inode, const struct lock_set *set)
+{
+    struct work_slice slice = {.locks = set, .must_end = has_had_turn};
+    inode->slice = &slice;
+    int result = file_size_settle(inode);
+    inode->slice = NULL;
+    return result == -ERESTART ? 0 : result;
+}
+
+// A step that finds nothing to do has not seen the debts that came since its batch began.
+static int work_locked(struct job *job, struct inode *inode, const struct lock_set *set,
+                       uint32_t *slot)
+{
+    struct open_inode *open = open_inode_find(inode->volume, job->number);
+    int result = job->is_managed ? update_mark(job, inode, slot) : 0;
+    if (result == -ENOENT && open != NULL)
+        open->has_past = false;
+    if (result != 0)
+        return result;
+    if (orphan_mark_of(inode) == ORPHAN_MARK_TRUNCATION) {
+        inode->awaited_block = NULL;
+        job->has_begun = true;
+        return truncate_some(inode, set);
+    }
+    result = step(job, open, inode);
+    if (result != -ENOENT || !job->is_managed)
+        return result;
+    result = update_mark(job, inode, slot);
+    return result == 0 ? -EBUSY : result;
+}
+
+// -ENOENT: nothing is left; -EBUSY: nothing that was there when the job began.
 static int run_slice(struct volume *volume, struct job *job)
 {
     struct inode inode;
     uint64_t awaited_block = 0;
+    uint32_t slot = volume->slot;
     LOCK_SET(set);
     int result = live_inode_acquire(&inode, &set, volume, job->number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
     inode.awaited_block = job->miss_count < MISSES_MAX ? &awaited_block : NULL;
-    result = step(job, open_inode_find(volume, job->number), &inode);
+    result = work_locked(job, &inode, &set, &slot);
     live_inode_release(&inode, &set);
+    if (result == -EAGAIN) {
+        orphan_mark_fetch_list(volume, slot);
+        orphan_mark_fetch_list(volume, volume->slot);
+        job->has_lists = true;
+        return 0;
+    }
     bool has_missed = result == -EINPROGRESS;
     job->miss_count = has_missed ? job->miss_count + 1 : 0;
     if (result != 0 && !has_missed)
@@ -219,23 +414,62 @@ int past_blocks_return_unlocked(struct volume *volume, uint64_t number, uint64_t
     for (uint64_t i = 0; result == 0 && i < slices_max; i++)
         result = run_slice(volume, &job);
     job_end(&job);
+    if (result != -ENOENT) // the workers record what is left
+        past_blocks_start(volume, number);
     return result == -ENOENT ? 0 : result;
 }
 
 // --- the workers ---------------------------------------------------------------------------------
 
-// Work that has begun is not given up because another node has looked at the file. And the node
-// that has made debts fetches the lock for them, as long as it has the file open.
-static bool may_continue(const struct past_blocks *past, const struct job *job)
+// Work that has begun is not interrupted because another node has looked at the file. And the node
+// that has made debts fetches the lock for them, as long as it has the file open or they are on no
+// list.
+static bool has_turn(const struct past_blocks *past, const struct job *job)
 {
     struct cluster_lock *lock = cluster_lock_get(past->volume->locks, lock_name_inode(job->number));
     bool is_here = cluster_lock_is_cached(lock, job->has_begun ? LOCK_SHARED : LOCK_EXCLUSIVE);
     cluster_lock_put(lock);
     const struct open_inode *open = open_inode_find(past->volume, job->number);
-    bool is_over =
-        past->is_stopping && environment_boot_ns(past->volume->environment) >= past->stop_ns;
-    return (is_here || (open != NULL && open->has_past && open->handles > 0)) && !is_over &&
-           transaction_check_writable(past->volume) == 0;
+    bool is_unrecorded = job->generation == 0 && !job->has_looked;
+    if (past->is_stopping && past->stop_slices_left == 0)
+        return is_unrecorded && (is_here || job->is_owed || job->has_lists);
+    return is_here || job->has_lists || (is_unrecorded && job->is_owed) ||
+           (open != NULL && open->has_past && open->handles > 0);
+}
+
+// The list is asked first, so that a file which another node has taken over is left alone.
+static int take_turn(struct past_blocks *past, struct job *job)
+{
+    struct volume *volume = past->volume;
+    bool is_resumed = job->is_resumed && !past->is_stopping;
+    job->is_resumed = false;
+    int result = transaction_check_writable(volume);
+    if (result == 0 && !has_turn(past, job)) {
+        if (!is_resumed)
+            return -EBUSY;
+        result = live_inode_check_listed(volume, volume->slot, job->number, job->generation);
+        if (result == -ESTALE) // but this node may have written the file meanwhile
+            return has_turn(past, job) ? 0 : -ENOENT;
+    }
+    past->stop_slices_left -= past->stop_slices_left > 0;
+    return result != 0 ? result : run_slice(volume, job);
+}
+
+// A file that is unlinked while it has the mark stays on that list, whichever node unlinks it.
+static void end_turns(struct past_blocks *past, struct job *job, int result)
+{
+    struct volume *volume = past->volume;
+    uint64_t number = job->number, generation = job->generation;
+    bool is_listed = generation != 0 && !past->is_stopping && volume_check(volume) == 0;
+    if (is_listed && result != -ESTALE && result != -ENOENT) {
+        job->error_count = result == -EBUSY || result == -ENOSPC ? 0 : job->error_count + 1;
+        rest(past, job);
+        return;
+    }
+    job_free(past, job);
+    if (is_listed && result == -ESTALE &&
+        live_inode_check_listed(volume, volume->slot, number, generation) == 0)
+        reaper_add(inode_table_reaper(volume), number, generation);
 }
 
 static void work(void *argument)
@@ -245,34 +479,75 @@ static void work(void *argument)
     coroutine_enter_background(past->volume->scheduler);
     for (size_t i = 0; (job = TAILQ_FIRST(&past->queue)) != NULL; i++) {
         TAILQ_REMOVE(&past->queue, job, link);
-        if (may_continue(past, job) && run_slice(past->volume, job) == 0) {
+        int result = take_turn(past, job);
+        if (result == 0) {
             TAILQ_INSERT_TAIL(&past->queue, job, link);
             continue;
         }
-        HASH_DELETE(by_number, past->jobs, job);
-        job_end(job);
-        free(job);
+        end_turns(past, job, result);
         coroutine_pause_in_loop(past->volume->scheduler, i);
     }
     past->worker_count--;
     wait_queue_wake_all(past->volume->scheduler, &past->ended);
 }
 
-void past_blocks_start(struct volume *volume, uint64_t number)
+static void enqueue(struct past_blocks *past, struct job *job)
 {
-    struct past_blocks *past = inode_table_past_blocks(volume);
-    struct job *job;
-    HASH_FIND(by_number, past->jobs, &number, sizeof(number), job);
-    if (job != NULL || past->is_stopping)
-        return;
-    job = memory_new(sizeof(*job));
-    job->number = number;
-    HASH_ADD(by_number, past->jobs, number, sizeof(number), job);
     TAILQ_INSERT_TAIL(&past->queue, job, link);
     if (past->worker_count == WORKERS_MAX)
         return;
     past->worker_count++;
-    coroutine_start(volume->scheduler, "return past blocks", work, past);
+    coroutine_start(past->volume->scheduler, "return past blocks", work, past);
+}
+
+static void end_rest(struct past_blocks *past, struct job *job)
+{
+    TAILQ_REMOVE(&past->resting, job, link);
+    job->rest_ticks = 0;
+    if (TAILQ_EMPTY(&past->resting))
+        environment_timer_disarm(past->volume->environment, &past->timer);
+}
+
+static void on_tick(struct environment_timer *timer)
+{
+    struct past_blocks *past = (struct past_blocks *)timer;
+    arm(past);
+    for (struct job *job = TAILQ_FIRST(&past->resting), *next; job != NULL; job = next) {
+        next = TAILQ_NEXT(job, link);
+        if (--job->rest_ticks > 0)
+            continue;
+        end_rest(past, job);
+        job->is_resumed = true;
+        enqueue(past, job);
+    }
+}
+
+// NULL once the mount ends.
+static struct job *start(struct past_blocks *past, uint64_t number)
+{
+    struct job *job = find_job(past, number);
+    if (past->is_stopping || (job != NULL && job->rest_ticks == 0))
+        return job;
+    if (job != NULL)
+        end_rest(past, job);
+    else
+        job = job_new(past, number);
+    enqueue(past, job);
+    return job;
+}
+
+void past_blocks_start(struct volume *volume, uint64_t number)
+{
+    start(inode_table_past_blocks(volume), number);
+}
+
+void past_blocks_resume(struct volume *volume, uint64_t number, uint64_t generation)
+{
+    struct job *job = start(inode_table_past_blocks(volume), number);
+    if (job == NULL)
+        return;
+    job->generation = generation;
+    job->is_resumed = true;
 }
 
 void past_blocks_note(struct volume *volume, uint64_t number)
@@ -290,7 +565,9 @@ struct past_blocks *past_blocks_new(struct volume *volume)
 {
     struct past_blocks *past = memory_new(sizeof(*past));
     past->volume = volume;
+    past->timer.fire = on_tick;
     TAILQ_INIT(&past->queue);
+    TAILQ_INIT(&past->resting);
     wait_queue_init(&past->ended);
     return past;
 }
@@ -298,7 +575,12 @@ struct past_blocks *past_blocks_new(struct volume *volume)
 void past_blocks_stop(struct past_blocks *past)
 {
     past->is_stopping = true;
-    past->stop_ns = environment_boot_ns(past->volume->environment) + stop_patience_ns;
+    past->stop_slices_left = STOP_SLICES_MAX;
+    for (struct job *job = TAILQ_FIRST(&past->resting), *next; job != NULL; job = next) {
+        next = TAILQ_NEXT(job, link);
+        end_rest(past, job);
+        job_free(past, job);
+    }
     while (past->worker_count > 0)
         wait_queue_wait(past->volume->scheduler, &past->ended);
 }

@@ -28,6 +28,7 @@
 #include "fs/locks/interruptible.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
+#include "fs/maps/work_slice.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -37,6 +38,7 @@ enum {
     SERIES_MIN = 16, // inodes in quick succession, after which the next ones wait for a full batch
     // Each waiter's stack takes two of the 65530 mappings that a process may have by default.
     WAITERS_MAX = 8192,
+    STOP_STEPS_MAX = 64, // of all large inodes together, once the mount ends
 };
 
 static const uint64_t open_lock_patience_ns = 1000000000, poll_period_ns = 1000000;
@@ -44,15 +46,20 @@ static const uint64_t open_lock_patience_ns = 1000000000, poll_period_ns = 10000
 static const uint64_t gather_ns = 100000000;
 static const uint64_t answer_patience_ns = 100000000;
 static const uint64_t starved_retry_ns = 10000000000;
+// For small inodes, once the mount ends. Guests may be waiting for the next worker.
+static const uint64_t stop_patience_ns = 1000000000;
 
 _Static_assert((int)BATCH_MAX <= (int)LOCK_SET_MAX, "a batch is locked as one set");
 
-// An inode to be freed; in the queue, in a batch, or with a coroutine that waits for LOCK_OPEN.
+// An inode to be freed; in a list, in a batch, or with a coroutine that waits for LOCK_OPEN.
 struct doomed {
-    TAILQ_ENTRY(doomed) link;
+    TAILQ_ENTRY(doomed) link, pending_link;
+    uint64_t sequence; // so many were added before it
     struct reaper *reaper;
     uint64_t number, generation;    // together the key of `waiting`
-    struct cluster_lock *open_lock; // held EXCLUSIVE while in a batch
+    struct cluster_lock *open_lock; // held EXCLUSIVE in a batch, and in `held` and `begun`
+    bool is_begun;                  // it is dead on disk, and one slice was not enough
+    bool is_done;                   // freed, or given up
     struct coroutine *waiter;
     UT_hash_handle by_number; // while it waits
 };
@@ -66,25 +73,29 @@ struct reaper {
     bool is_gathering;                     // it is armed
     struct volume *volume;
     struct doomed_list queue;
+    struct doomed_list held;    // come before the queue
+    struct doomed_list begun;   // take turns, one slice each
+    struct doomed_list pending; // of these three and the batches, by sequence
     struct doomed *waiting;     // by number
     struct doomed_list parked;  // would wait, but WAITERS_MAX others do
     struct doomed_list starved; // lacked a block for a tree node; tried again by the timer
     struct environment_timer starved_timer;
     unsigned worker_count, waiter_count;
-    uint64_t added_count, handled_count; // ever in the queue; freed, given up or left to a waiter
-    uint64_t taken_count;                // out of the queue
-    uint64_t due_count;                  // the first so many do not wait for a full batch
+    uint64_t added_count; // ever in the queue
+    uint64_t taken_count; // out of the queue
+    uint64_t due_count;   // the first so many do not wait for a full batch
     uint64_t series_count, last_added_ns;
-    uint64_t freed_count;
-    uint64_t patience_end_ns; // of the newest waiter
-    unsigned freeing_waiter_count;
+    uint64_t freed_count, step_count; // inodes; steps of large ones
+    uint64_t patience_end_ns;         // of the newest waiter
     bool is_stopping;
+    uint64_t stop_ns, stop_step_count; // at which the work ends then
     struct wait_queue ended;
     struct wait_queue progressed;
 };
 
 static void on_gathered(struct environment_timer *timer);
 static void on_starved_timer(struct environment_timer *timer);
+static void start_worker(struct reaper *reaper);
 
 struct reaper *reaper_new(struct volume *volume)
 {
@@ -93,6 +104,9 @@ struct reaper *reaper_new(struct volume *volume)
     reaper->volume = volume;
     reaper->gather_timer.fire = on_gathered;
     TAILQ_INIT(&reaper->queue);
+    TAILQ_INIT(&reaper->held);
+    TAILQ_INIT(&reaper->begun);
+    TAILQ_INIT(&reaper->pending);
     TAILQ_INIT(&reaper->parked);
     TAILQ_INIT(&reaper->starved);
     reaper->starved_timer.fire = on_starved_timer;
@@ -104,14 +118,22 @@ struct reaper *reaper_new(struct volume *volume)
 void reaper_free(struct reaper *reaper)
 {
     CHECK(reaper->worker_count == 0 && reaper->waiter_count == 0);
-    CHECK(TAILQ_EMPTY(&reaper->queue) && TAILQ_EMPTY(&reaper->parked));
+    CHECK(TAILQ_EMPTY(&reaper->pending) && TAILQ_EMPTY(&reaper->parked));
     free(reaper);
 }
 
 // --- a batch: LOCK_OPEN of each is held EXCLUSIVE --------------------------------------------
 
+static void handled(struct doomed *doomed)
+{
+    struct reaper *reaper = doomed->reaper;
+    TAILQ_REMOVE(&reaper->pending, doomed, pending_link);
+    wait_queue_wake_all(reaper->volume->scheduler, &reaper->progressed);
+}
+
 static void let_go(struct doomed *doomed)
 {
+    handled(doomed);
     cluster_lock_release(doomed->open_lock, LOCK_EXCLUSIVE);
     cluster_lock_put(doomed->open_lock);
     free(doomed);
@@ -156,53 +178,110 @@ static void on_starved_timer(struct environment_timer *timer)
     end_starving((struct reaper *)((char *)timer - offsetof(struct reaper, starved_timer)), true);
 }
 
-static void free_loaded(struct volume *volume, struct inode *inode)
+static bool has_batch(const struct reaper *reaper)
 {
-    struct reaper *reaper = inode_table_reaper(volume);
-    uint64_t number = inode->number, generation = inode_generation(inode);
+    return !TAILQ_EMPTY(&reaper->held) || reaper->taken_count < reaper->due_count ||
+           reaper->added_count - reaper->taken_count >= BATCH_MAX;
+}
+
+static bool has_no_steps_left(const struct reaper *reaper)
+{
+    return reaper->is_stopping && reaper->step_count >= reaper->stop_step_count;
+}
+
+static bool has_no_time_left(const struct reaper *reaper)
+{
+    return reaper->is_stopping &&
+           environment_boot_ns(reaper->volume->environment) >= reaper->stop_ns;
+}
+
+struct batch_slice {
+    struct work_slice slice; // first
+    struct reaper *reaper;
+    bool is_alone; // the batch has one inode
+};
+
+static bool must_end(struct work_slice *slice)
+{
+    const struct batch_slice *batch = (const struct batch_slice *)slice;
+    struct reaper *reaper = batch->reaper;
+    reaper->step_count++;
+    wait_queue_wake_all(reaper->volume->scheduler, &reaper->progressed);
+    bool others_wait = !batch->is_alone || has_batch(reaper) || !TAILQ_EMPTY(&reaper->begun);
+    return has_no_steps_left(reaper) ||
+           (others_wait && slice->has_advanced && slice->step_count >= WORK_SLICE_STEPS);
+}
+
+static void free_loaded(struct doomed *doomed, struct inode *inode)
+{
+    struct reaper *reaper = doomed->reaper;
+    struct volume *volume = reaper->volume;
     int result = inode_free(inode);
+    doomed->is_begun = result == -ERESTART;
+    doomed->is_done = !doomed->is_begun;
     if (result == -ENOSPC && !reaper->is_stopping)
-        starve(reaper, number, generation);
-    else if (result != 0 && volume_check(volume) == 0)
+        starve(reaper, doomed->number, doomed->generation);
+    else if (result != 0 && doomed->is_done && volume_check(volume) == 0)
         log_error(volume->log, error_is_check(result) ? -result : 0,
                   "cannot free unlinked inode %llu, which stays on the orphan list: %s",
-                  (unsigned long long)number, error_text(result));
+                  (unsigned long long)doomed->number, error_text(result));
 }
 
-static int make_dead_on_disk(struct volume *volume, const struct inode *inodes, size_t count)
+static int make_dead_on_disk(struct volume *volume, struct doomed *const *batch, size_t count)
 {
     struct lock_name names[BATCH_MAX];
-    for (size_t i = 0; i < count; i++)
-        names[i] = lock_name_inode(inodes[i].number);
-    return count > 0 ? journal_lock_write_back(volume->journal, names, count) : 0;
-}
-
-static void free_locked(struct volume *volume, struct doomed *const *batch, size_t count)
-{
-    struct inode inodes[BATCH_MAX];
-    size_t loaded = 0;
-    for (size_t i = 0; i < count; i++)
-        loaded += load_doomed(volume, batch[i], &inodes[loaded]);
-    int result = make_dead_on_disk(volume, inodes, loaded);
-    for (size_t i = 0; i < loaded; i++) {
-        if (result == 0)
-            free_loaded(volume, &inodes[i]);
-        else
-            inode_unload(&inodes[i]);
+    size_t name_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!batch[i]->is_done && !batch[i]->is_begun)
+            names[name_count++] = lock_name_inode(batch[i]->number);
     }
+    return name_count > 0 ? journal_lock_write_back(volume->journal, names, name_count) : 0;
 }
 
-static void reap(struct volume *volume, struct doomed *const *batch, size_t count)
+// The slice ends with the first inode that it cannot finish.
+static int free_locked(struct reaper *reaper, const struct lock_set *set,
+                       struct doomed *const *batch, size_t count)
+{
+    struct batch_slice slice = {{.locks = set, .must_end = must_end}, reaper, count == 1};
+    struct inode inodes[BATCH_MAX];
+    for (size_t i = 0; i < count; i++)
+        batch[i]->is_done = !load_doomed(reaper->volume, batch[i], &inodes[i]);
+    int result = make_dead_on_disk(reaper->volume, batch, count);
+    bool is_over = result != 0;
+    for (size_t i = 0; i < count; i++) {
+        if (batch[i]->is_done)
+            continue;
+        if (is_over) {
+            inode_unload(&inodes[i]);
+            continue;
+        }
+        inodes[i].slice = &slice.slice;
+        free_loaded(batch[i], &inodes[i]);
+        is_over = batch[i]->is_begun;
+    }
+    return result;
+}
+
+// An inode that is not finished keeps LOCK_OPEN, so no other node begins with it meanwhile.
+static void reap(struct reaper *reaper, struct doomed *const *batch, size_t count)
 {
     LOCK_SET(set);
     for (size_t i = 0; i < count; i++)
         lock_set_add(&set, lock_name_inode(batch[i]->number), LOCK_EXCLUSIVE);
-    if (lock_set_acquire(&set, volume) == 0) {
-        free_locked(volume, batch, count);
+    bool is_left = has_no_time_left(reaper) || (batch[0]->is_begun && has_no_steps_left(reaper));
+    int result = is_left ? -ECANCELED : lock_set_acquire(&set, reaper->volume);
+    if (result == 0) {
+        result = free_locked(reaper, &set, batch, count);
         lock_set_release(&set);
     }
-    for (size_t i = 0; i < count; i++)
-        let_go(batch[i]);
+    for (size_t i = 0; i < count; i++) {
+        struct doomed_list *list = batch[i]->is_begun ? &reaper->begun : &reaper->held;
+        reaper->freed_count += batch[i]->is_done;
+        if (result != 0 || batch[i]->is_done)
+            let_go(batch[i]);
+        else
+            TAILQ_INSERT_TAIL(list, batch[i], link);
+    }
 }
 
 // --- waiting for who has it open -------------------------------------------------------------
@@ -240,6 +319,20 @@ static bool may_queue_for(struct volume *volume, const struct doomed *doomed)
     return is_doomed;
 }
 
+static void hand_to_workers(struct doomed *doomed)
+{
+    struct reaper *reaper = doomed->reaper;
+    struct doomed *later = TAILQ_FIRST(&reaper->pending);
+    while (later != NULL && later->sequence < doomed->sequence)
+        later = TAILQ_NEXT(later, pending_link);
+    if (later != NULL)
+        TAILQ_INSERT_BEFORE(later, doomed, pending_link);
+    else
+        TAILQ_INSERT_TAIL(&reaper->pending, doomed, pending_link);
+    TAILQ_INSERT_TAIL(&reaper->held, doomed, link);
+    start_worker(reaper);
+}
+
 static void wait_and_reap_one(struct doomed *doomed)
 {
     struct reaper *reaper = doomed->reaper;
@@ -251,11 +344,7 @@ static void wait_and_reap_one(struct doomed *doomed)
     doomed->waiter = NULL;
     HASH_DELETE(by_number, reaper->waiting, doomed);
     if (result == 0) {
-        reaper->freeing_waiter_count++;
-        reap(reaper->volume, &doomed, 1);
-        reaper->freeing_waiter_count--;
-        reaper->freed_count++;
-        wait_queue_wake_all(reaper->volume->scheduler, &reaper->progressed);
+        hand_to_workers(doomed);
     } else {
         cluster_lock_put(doomed->open_lock);
         free(doomed);
@@ -291,12 +380,6 @@ static void start_waiting(struct doomed *doomed)
 
 // --- the queue -------------------------------------------------------------------------------
 
-static void handled(struct reaper *reaper, size_t count)
-{
-    reaper->handled_count += count;
-    wait_queue_wake_all(reaper->volume->scheduler, &reaper->progressed);
-}
-
 // One frame for each master, instead of a round trip for each inode. The requests wait: the node
 // that created a file caches its lock, and would refuse a try.
 static void ask_for_open_locks(struct reaper *reaper)
@@ -325,16 +408,17 @@ static struct doomed *take_one(struct reaper *reaper, uint64_t until_ns)
         look_ahead_wait_for_lock(volume, lock_name_open(doomed->number), until_ns);
         coroutine_pause_in_loop(volume->scheduler, i);
         // Whoever closes it here adds it again.
-        if (open_inode_find(volume, doomed->number) != NULL || is_waiting(reaper, doomed)) {
+        if (open_inode_find(volume, doomed->number) != NULL || is_waiting(reaper, doomed) ||
+            has_no_time_left(reaper)) {
+            handled(doomed);
             free(doomed);
-            handled(reaper, 1);
             continue;
         }
         doomed->open_lock = cluster_lock_get(volume->locks, lock_name_open(doomed->number));
         int result = cluster_lock_acquire(doomed->open_lock, LOCK_EXCLUSIVE, LOCK_TRY);
         if (result == 0)
             return doomed;
-        handled(reaper, 1);
+        handled(doomed);
         if (result == -EAGAIN && !reaper->is_stopping) {
             start_waiting(doomed);
             continue;
@@ -345,10 +429,12 @@ static struct doomed *take_one(struct reaper *reaper, uint64_t until_ns)
     return NULL;
 }
 
-static bool has_batch(const struct reaper *reaper)
+static struct doomed *take_first(struct doomed_list *list)
 {
-    return reaper->taken_count < reaper->due_count ||
-           reaper->added_count - reaper->taken_count >= BATCH_MAX;
+    struct doomed *doomed = TAILQ_FIRST(list);
+    if (doomed != NULL)
+        TAILQ_REMOVE(list, doomed, link);
+    return doomed;
 }
 
 static size_t take_batch(struct reaper *reaper, struct doomed **batch)
@@ -357,6 +443,10 @@ static size_t take_batch(struct reaper *reaper, struct doomed **batch)
     bool is_alone = reaper->added_count - reaper->taken_count == 1;
     uint64_t until_ns = is_alone ? now_ns : now_ns + answer_patience_ns;
     size_t count = 0;
+    while (count < BATCH_MAX && (batch[count] = take_first(&reaper->held)) != NULL)
+        count++;
+    if (count > 0)
+        return count;
     ask_for_open_locks(reaper);
     while (count < BATCH_MAX && (batch[count] = take_one(reaper, until_ns)) != NULL)
         count++;
@@ -368,12 +458,14 @@ static void work(void *argument)
     struct reaper *reaper = argument;
     struct doomed *batch[BATCH_MAX];
     size_t freed = 0;
-    while (has_batch(reaper)) {
-        size_t count = take_batch(reaper, batch);
+    while (has_batch(reaper) || !TAILQ_EMPTY(&reaper->begun)) {
+        size_t count = has_batch(reaper) ? take_batch(reaper, batch) : 0;
         if (count > 0)
-            reap(reaper->volume, batch, count);
-        reaper->freed_count += count;
-        handled(reaper, count);
+            reap(reaper, batch, count);
+        if ((batch[0] = take_first(&reaper->begun)) != NULL) {
+            reap(reaper, batch, 1);
+            coroutine_pause(reaper->volume->scheduler);
+        }
         for (size_t i = 0; i < count; i++)
             coroutine_pause_in_loop(reaper->volume->scheduler, freed++);
     }
@@ -432,35 +524,44 @@ void reaper_add(struct reaper *reaper, uint64_t number, uint64_t generation)
     doomed->number = number;
     doomed->generation = generation;
     TAILQ_INSERT_TAIL(&reaper->queue, doomed, link);
-    reaper->added_count++;
+    TAILQ_INSERT_TAIL(&reaper->pending, doomed, pending_link);
+    doomed->sequence = reaper->added_count++;
     schedule_added(reaper);
 }
 
-// Workers end batches out of order, so a batch of each is waited for beyond; or they run dry.
-bool reaper_catch_up(struct reaper *reaper)
+// --- waiting for space -----------------------------------------------------------------------
+
+bool reaper_has_pending(const struct reaper *reaper, uint64_t added_count)
 {
-    uint64_t enough = reaper->added_count + (uint64_t)WORKERS_MAX * BATCH_MAX;
-    if (reaper->handled_count == reaper->added_count)
-        return false;
-    end_gathering(reaper);
-    while (reaper->handled_count < reaper->added_count && reaper->handled_count < enough) {
-        if (interruptible_wait(reaper->volume, &reaper->progressed) != 0)
-            return false;
-    }
-    return true;
+    return !TAILQ_EMPTY(&reaper->pending) && TAILQ_FIRST(&reaper->pending)->sequence < added_count;
 }
 
-void reaper_wait_for_other_nodes(struct reaper *reaper)
+int reaper_wait(struct reaper *reaper, uint64_t added_count, uint64_t until_ns)
+{
+    struct environment *environment = reaper->volume->environment;
+    if (reaper_has_pending(reaper, added_count))
+        end_gathering(reaper);
+    while (reaper_has_pending(reaper, added_count)) {
+        if (interruptible_wait(reaper->volume, &reaper->progressed) != 0)
+            return -EINTR;
+        if (reaper_has_pending(reaper, added_count) && environment_boot_ns(environment) >= until_ns)
+            return -EINPROGRESS;
+    }
+    return 0;
+}
+
+void reaper_wait_for_other_nodes(struct reaper *reaper, uint64_t added_count)
 {
     struct environment *environment = reaper->volume->environment;
     uint64_t end_ns = reaper->patience_end_ns;
-    while (reaper->waiting != NULL && environment_boot_ns(environment) < end_ns)
+    while (reaper->waiting != NULL && !reaper_has_pending(reaper, added_count) &&
+           environment_boot_ns(environment) < end_ns)
         environment_sleep(environment, poll_period_ns);
-    uint64_t enough = reaper->freed_count + reaper->freeing_waiter_count;
-    while (reaper->freeing_waiter_count > 0 && reaper->freed_count < enough) {
-        if (interruptible_wait(reaper->volume, &reaper->progressed) != 0)
-            return;
-    }
+}
+
+uint64_t reaper_added_count(const struct reaper *reaper)
+{
+    return reaper->added_count;
 }
 
 uint64_t reaper_freed_count(const struct reaper *reaper)
@@ -472,6 +573,8 @@ void reaper_stop(struct reaper *reaper)
 {
     struct doomed *doomed, *next;
     reaper->is_stopping = true;
+    reaper->stop_ns = environment_boot_ns(reaper->volume->environment) + stop_patience_ns;
+    reaper->stop_step_count = reaper->step_count + STOP_STEPS_MAX;
     if (!TAILQ_EMPTY(&reaper->starved))
         environment_timer_disarm(reaper->volume->environment, &reaper->starved_timer);
     end_starving(reaper, false);

@@ -16,6 +16,10 @@
 
 #include "fs/format/format_decode.h"
 
+// The `truncate_size` of a file that is on an orphan list for its debts and past extents. It must
+// be below the last block, or else release 0.4.0 would cut the spare extents.
+#define FORMAT_TRUNCATE_NOTHING (FORMAT_FILE_BYTES_MAX - BLOCK_BYTES - 1)
+
 // Marks in a child's address, in map trees only. Each holds for everything below that child.
 //
 // SHARED: the node may have other owners, so it is never changed and its header names any owner.

@@ -116,9 +116,9 @@ static int run_clone_group(struct fuse_request *request)
     struct fuse_clone_group *group = leader->led_group;
     leader->led_group = NULL;
     request->runs_once = true;
-    uint64_t mark = operation_reclaim_mark(server->volume);
+    struct reclaim reclaim = operation_reclaim_begin(server->volume);
     int result = fuse_clone_group_run(server, group);
-    if ((result == -ENOSPC || result == -EDQUOT) && fuse_request_reclaim(request, mark))
+    while ((result == -ENOSPC || result == -EDQUOT) && fuse_request_reclaim(request, &reclaim))
         result = fuse_clone_group_run(server, group);
     if (result == 0 && server->config.outlives_worker) // rule 55, for all targets at once
         result = operation_sync_volume(server->volume);

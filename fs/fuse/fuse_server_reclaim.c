@@ -51,8 +51,11 @@ static void wait_for_earlier_releases(struct fuse_request *request)
         continue;
 }
 
-bool fuse_request_reclaim(struct fuse_request *request, uint64_t mark)
+bool fuse_request_reclaim(struct fuse_request *request, struct reclaim *reclaim)
 {
-    wait_for_earlier_releases(request);
-    return operation_reclaim_since(request->server->volume, mark);
+    if (!reclaim->has_failed)
+        wait_for_earlier_releases(request);
+    else if (request->is_killed)
+        return false;
+    return operation_reclaim_some(request->server->volume, reclaim);
 }

@@ -227,10 +227,10 @@ static int run_request(struct fuse_request *request)
         return waited;
     if (!request->type->is_cleanup && request->handle != NULL && request->handle->is_lost)
         return -ERROR_DESCRIPTOR_LOST;
-    uint64_t mark = operation_reclaim_mark(request->server->volume);
+    struct reclaim reclaim = operation_reclaim_begin(request->server->volume);
     int result = request->type->run(request);
-    bool is_full = result == -ENOSPC || result == -EDQUOT;
-    if (is_full && !request->runs_once && fuse_request_reclaim(request, mark))
+    while ((result == -ENOSPC || result == -EDQUOT) && !request->runs_once &&
+           fuse_request_reclaim(request, &reclaim))
         result = request->type->run(request);
     if (result == 0 && request->changes_file)
         result = fuse_handle_acknowledge_change(request->server, request->handle,

@@ -354,9 +354,10 @@ void fuse_request_wake_gate(struct fuse_server *server);
 void fuse_request_wait_for_earlier_reads(struct fuse_request *request);
 // Core, in a coroutine: waits until the page reads of `node` that have begun by now are answered.
 void fuse_server_wait_for_page_reads(struct fuse_server *server, fuse_ino_t node);
-// Core, in the coroutine of a request that holds no lock: operation_reclaim_since, after the files
+// Core, in the coroutine of a request that holds no lock: operation_reclaim_some, after the files
 // that were closed before the request are released.
-bool fuse_request_reclaim(struct fuse_request *request, uint64_t mark);
+struct reclaim;
+bool fuse_request_reclaim(struct fuse_request *request, struct reclaim *reclaim);
 
 static inline struct fuse_server *fuse_server_of(fuse_req_t fuse)
 {

@@ -16,7 +16,9 @@ static int run_trim(struct fuse_request *request)
     uint64_t bytes = 0;
     struct volume *volume = request->server->volume;
     // Only blocks that are free on disk can be discarded: also those of files removed just now.
-    fuse_request_reclaim(request, operation_reclaim_mark(volume));
+    struct reclaim reclaim = operation_reclaim_begin(volume);
+    while (fuse_request_reclaim(request, &reclaim))
+        continue;
     int result = operation_sync_volume(volume);
     if (result == 0)
         result = operation_trim(volume, &trim, &bytes);

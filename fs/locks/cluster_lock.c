@@ -170,6 +170,11 @@ bool cluster_lock_is_coming(const struct cluster_lock *lock)
     return is_requested(lock);
 }
 
+bool cluster_lock_is_wanted(const struct cluster_lock *lock)
+{
+    return (is_called_back(lock) && lock->state != STATE_DELAYING) || !TAILQ_EMPTY(&lock->waiters);
+}
+
 bool cluster_lock_is_going(const struct cluster_lock *lock)
 {
     return is_going_down(lock);

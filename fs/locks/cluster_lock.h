@@ -78,6 +78,8 @@ bool cluster_lock_may_write_data(const struct cluster_lock *lock);
 bool cluster_lock_is_held(const struct cluster_lock *lock, enum lock_mode mode);
 // Whether the right is being given up.
 bool cluster_lock_is_going(const struct cluster_lock *lock);
+// Whether a coroutine of this node waits for it, or another node does and its hold time is over.
+bool cluster_lock_is_wanted(const struct cluster_lock *lock);
 // A right was asked for, and there is no answer yet.
 bool cluster_lock_is_coming(const struct cluster_lock *lock);
 

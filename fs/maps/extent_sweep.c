@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/sort.h"
 #include "fs/maps/run_removal.h"
+#include "fs/maps/work_slice.h"
 #include "fs/volume/volume.h"
 
 enum { GATHERED_AT_ONCE = 1024, BATCH_RUNS = 8 * GATHERED_AT_ONCE };
@@ -138,8 +139,9 @@ int extent_sweep_all(struct inode *inode, uint64_t first, uint64_t end, bool *ha
     int result = -ENOENT, refusal = 0;
     while (result == -ENOENT && first < end) {
         struct extent_sweep sweep = {.runs = NULL};
-        while ((result = extent_sweep_step(&sweep, inode, first, end)) == 0)
-            transaction_pause(inode->volume);
+        while ((result = extent_sweep_step(&sweep, inode, first, end)) == 0 &&
+               (sweep.count == 0 || (result = work_slice_pause(inode, sweep.has_removed)) == 0))
+            continue;
         if (sweep.lacks_space && !sweep.has_removed)
             refusal = -ENOSPC;
         if (!sweep.lacks_space || !sweep.has_removed)

@@ -30,6 +30,6 @@ int extent_sweep_step(struct extent_sweep *sweep, struct inode *inode, uint64_t 
 void extent_sweep_look_ahead(const struct extent_sweep *sweep, const struct geometry *g,
                              struct counted_blocks *blocks);
 
-// All extents that begin in the range. -ENOSPC if some are left for lack of a node. Sets
-// `*has_removed` if any has gone. Waits.
+// All extents that begin in the range. -ENOSPC if some are left for lack of a node; -ERESTART
+// (work_slice.h). Sets `*has_removed` if any has gone. Waits.
 int extent_sweep_all(struct inode *inode, uint64_t first, uint64_t end, bool *has_removed);

@@ -5,6 +5,7 @@
 
 #include "base/sabotage.h"
 #include "fs/maps/debt_batch.h"
+#include "fs/maps/work_slice.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 
@@ -14,8 +15,9 @@ int map_debts_pay_all(struct inode *inode)
     bool had_debts = true;
     int result = -ENOENT;
     while (result == -ENOENT && had_debts) {
-        while ((result = debt_batch_step(&batch, inode)) == 0)
-            transaction_pause(inode->volume);
+        while ((result = debt_batch_step(&batch, inode)) == 0 &&
+               (result = work_slice_pause(inode, batch.next > 0)) == 0)
+            continue;
         had_debts = batch.debt_count > 0;
         debt_batch_end(&batch);
     }

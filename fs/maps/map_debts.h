@@ -10,7 +10,7 @@
 
 #include "fs/structures/extent_map.h"
 
-// 0; -ENOSPC and other errors.
+// 0; -ERESTART (work_slice.h); -ENOSPC and other errors.
 int map_debts_pay_all(struct inode *inode);
 
 // Whether the groups count this file as an owner of `run`, a shared or a past extent.

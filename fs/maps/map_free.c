@@ -9,11 +9,12 @@
 #include "base/sabotage.h"
 #include "fs/maps/extent_sweep.h"
 #include "fs/maps/map_debts.h"
+#include "fs/maps/work_slice.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 
-enum { WINDOW_NODES = 128 };
+enum { WINDOW_NODES = 128, NODES_READ_AT_ONCE = 16 };
 
 static void begin(struct transaction *t, struct inode *inode)
 {
@@ -145,6 +146,8 @@ static int open_window(struct inode *inode, struct window *window)
     for (unsigned i = 0; i < WINDOW_NODES && window->end < EXTENT_FILE_BLOCKS; i++) {
         struct map_node *node = &window->shared[window->shared_count];
         int result = map_tree_find(inode, window->end, MAP_CHILD_MARKS, node);
+        if (result == 0 && i % NODES_READ_AT_ONCE == NODES_READ_AT_ONCE - 1)
+            result = work_slice_pause(inode, false);
         if (result != 0)
             return result;
         window->end = node->end_block;
@@ -169,7 +172,8 @@ static int part_with_shared(struct inode *inode, struct window *window)
         if (result != 0 && result != -ENOSPC)
             return result;
         outcome = result == 0 ? 0 : outcome;
-        transaction_pause(inode->volume);
+        if (work_slice_pause(inode, result == 0) != 0)
+            return -ERESTART;
     }
     return outcome;
 }
@@ -220,7 +224,8 @@ int map_free(struct inode *inode)
         result = map_tree_is_dying(inode) ? 0 : transaction_run(&t, change_to_dying, inode);
     while (result == 0 && map_tree_released_end(inode) < EXTENT_FILE_BLOCKS) {
         result = release_some(inode, map_tree_released_end(inode));
-        transaction_pause(inode->volume);
+        if (result == 0)
+            result = work_slice_pause(inode, true);
     }
     if (result != 0)
         return result;

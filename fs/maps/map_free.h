@@ -6,5 +6,6 @@
 struct inode;
 
 // Pays its debts first. LOCK_INODE is held EXCLUSIVE. Does nothing without a map tree.
-// -ENOSPC if something is left because a reference tree lacks a node. Waits.
+// -ENOSPC if something is left because a reference tree lacks a node; -ERESTART (work_slice.h).
+// Waits.
 int map_free(struct inode *inode);

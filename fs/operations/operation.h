@@ -261,11 +261,20 @@ int operation_statfs_of(struct volume *volume, uint64_t inode, struct statvfs *o
 // unlink's back, and their space may be what was missing. True when there were some and it is free
 // now: try again.
 bool operation_reclaim(struct volume *volume);
-// The same for an operation that began after `mark` was taken: also true if a file was freed while
-// the operation ran, or open files had spare blocks to give back. Waits briefly for files whose
-// open lock another node still caches.
-uint64_t operation_reclaim_mark(struct volume *volume);
-bool operation_reclaim_since(struct volume *volume, uint64_t mark);
+// The same for an operation that is tried again as the space comes, so that it does not wait for
+// the end of a large deletion (rule 134). It waits only for the deletions before its first failure.
+//
+//   struct reclaim reclaim = operation_reclaim_begin(volume);
+//   while ((result = attempt()) == -ENOSPC && operation_reclaim_some(volume, &reclaim))
+struct reclaim {
+    uint64_t freed_count, attempt_ns; // when the last attempt began
+    uint64_t added_count;             // at the first failure
+    bool has_failed, is_over;
+};
+struct reclaim operation_reclaim_begin(struct volume *volume);
+// True if something was freed since the last attempt began, or open files had spare blocks to give
+// back. Waits briefly for files whose open lock another node still caches.
+bool operation_reclaim_some(struct volume *volume, struct reclaim *reclaim);
 // Ends an operation that `coroutine` is in with -EINTR, if it waits for other nodes (its locks, a
 // number, free space) and has changed nothing yet, or like write whole pieces: true if so. May be
 // tried again.
@@ -281,9 +290,13 @@ bool operation_lend(struct volume *volume, uint64_t inode, uint64_t node, unsign
 // dropped what it kept when this returns. Waits.
 void operation_recall(struct volume *volume, uint64_t inode);
 
-// Finishes what `slot`'s orphan list holds (after a recovery or at mount): frees unlinked inodes
-// that no node has open, completes truncates.
+// Takes over what `slot`'s orphan list holds (after a recovery or at mount). The background then
+// frees unlinked inodes that no node has open, ends truncations, and returns past blocks.
 int operation_process_orphans(struct volume *volume, uint32_t slot);
+// The same for the slots that no member has, except `skipped_slots` (a bit each; rule 135). Ends
+// early once `*is_stopped` is set. Returns the slots at which it met an error.
+uint64_t operation_adopt_orphans(struct volume *volume, uint64_t skipped_slots,
+                                 const bool *is_stopped);
 
 // One extent of a file.
 struct extent_report {

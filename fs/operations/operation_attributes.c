@@ -231,7 +231,7 @@ static int set_size(struct inode *inode, struct open_inode *open, uint64_t size)
 {
     if (size <= FORMAT_FILE_BYTES_MAX)
         open_inode_trim_hole(open, inode, size);
-    return file_size_set(inode, open, size);
+    return file_size_set_or_defer(inode, open, size);
 }
 
 static int set_attributes(struct inode *inode, const struct attributes *wanted, unsigned fields)

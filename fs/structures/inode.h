@@ -26,6 +26,7 @@ struct disk_claim;
 struct map_reserve_draw;
 struct quota_charge;
 struct volume;
+struct work_slice;
 
 struct inode {
     struct volume *volume;
@@ -37,6 +38,7 @@ struct inode {
     struct tree_nodes map_nodes;
     bool is_tidying; // its changes leave the file as it is, so no write or fsync waits for them
     uint64_t *awaited_block;             // of such work, for allocator_set_impatient
+    struct work_slice *slice;            // of long work that gives way; may be NULL
     struct allocator_reservation *space; // what changes of the tree allocate from and free to
     struct quota_charge *charge;         // of the transaction that changes it; may be NULL
     struct map_reserve_draw *draw;       // new nodes come from there first; may be NULL

@@ -435,6 +435,12 @@ tests/unit/test_handoff_SOURCES   := tests/unit/fs/operations/test_handoff.c tes
 tests/unit/test_handoff_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_handoff_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_background_work
+tests/unit/test_background_work_SOURCES   := tests/unit/fs/operations/test_background_work.c \
+                                             tests/sim/node/handoff_world.c $(OPERATION_WORLD)
+tests/unit/test_background_work_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_background_work_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_create_ahead
 tests/unit/test_create_ahead_SOURCES   := tests/unit/fs/operations/test_create_ahead.c tests/unit/fs/silent_masters.c \
                                           $(OPERATION_WORLD)

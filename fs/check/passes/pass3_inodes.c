@@ -20,6 +20,7 @@
 #include "fs/check/passes/inode_path.h"
 #include "fs/check/passes/passes.h"
 #include "fs/check/tree_walk.h"
+#include "fs/format/format_map.h"
 
 typedef unsigned long long ull;
 
@@ -79,6 +80,8 @@ static void take_fields(struct check *check, struct inode_record *record,
     }
     if (inode->flags & INODE_FLAG_ORPHAN)
         record->seen |= INODE_SEEN_ORPHAN;
+    if (inode->link_count > 0 && inode->truncate_size == FORMAT_TRUNCATE_NOTHING)
+        record->seen |= INODE_SEEN_DEFERRED;
     if (S_ISDIR(inode->mode))
         check->directory_count++;
     else

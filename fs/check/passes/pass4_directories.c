@@ -71,6 +71,8 @@ static void compare_orphan(struct check *check, const struct inode_record *recor
     else if (is_marked && !is_listed)
         problem_report(&check->problems, PROBLEM_ORPHAN_UNLISTED, record->number,
                        "inode %llu, list of slot %u", (ull)record->number, record->slot);
+    else if (record->seen & INODE_SEEN_DEFERRED) // the next mount does that work
+        return;
     else if (is_listed && check->online == NULL) // else its node is at it
         problem_report(&check->problems, PROBLEM_ORPHAN, record->number,
                        record->link_count == 0 ? "inode %llu awaits deletion"

@@ -33,6 +33,11 @@ static void check_orphans(const struct check_run *run)
     while (operation_reclaim(run->volume))
         continue;
     int result = ring2_count_orphans(run->node);
+    // Truncations and past blocks end in the background.
+    for (unsigned i = 0; i < 1000 && result == 0 && run->node->orphan_count != 0; i++) {
+        environment_sleep(run->volume->environment, 100000000);
+        result = ring2_count_orphans(run->node);
+    }
     if (result != 0 || run->node->orphan_count != 0)
         ring2_fail(run->history, "%u inodes are on orphan lists after a recovery (%s)",
                    run->node->orphan_count, error_text(result));

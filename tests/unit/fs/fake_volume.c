@@ -759,16 +759,16 @@ void cluster_lock_recall_is_stuck(struct cluster_lock *lock)
     (void)lock;
 }
 
-uint64_t operation_reclaim_mark(struct volume *volume)
+struct reclaim operation_reclaim_begin(struct volume *volume)
 {
     (void)volume;
-    return 0;
+    return (struct reclaim){0};
 }
 
-bool operation_reclaim_since(struct volume *volume, uint64_t mark)
+bool operation_reclaim_some(struct volume *volume, struct reclaim *reclaim)
 {
     struct fake_volume *fake = fake_of(volume);
-    (void)mark;
+    (void)reclaim;
     fake->reclaims++;
     if (!fake->has_unlinked)
         return false;

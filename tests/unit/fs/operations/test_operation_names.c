@@ -581,7 +581,7 @@ static void remove_all(void *argument)
 {
     struct operation_world *w = argument;
     struct journal_status before, after;
-    uint64_t mark = operation_reclaim_mark(w->volume);
+    uint64_t mark = operation_reclaim_begin(w->volume).freed_count;
     journal_status_get(w->volume->journal, &before);
     for (int i = 0; i < LOOKED_AT; i++) {
         remove_file(w, i);
@@ -589,9 +589,9 @@ static void remove_all(void *argument)
     }
     journal_status_get(w->volume->journal, &after);
     assert_in_range(after.commit_count - before.commit_count, 1, LOOKED_AT / 4);
-    assert_true(operation_reclaim_mark(w->volume) - mark < LOOKED_AT);
+    assert_true(operation_reclaim_begin(w->volume).freed_count - mark < LOOKED_AT);
     environment_sleep(w->volume->environment, 300000000);
-    assert_int_equal(operation_reclaim_mark(w->volume) - mark, LOOKED_AT);
+    assert_int_equal(operation_reclaim_begin(w->volume).freed_count - mark, LOOKED_AT);
 }
 
 static void test_removals_share_commits(void **state)

@@ -66,13 +66,14 @@ static void freed_during_an_operation(void *argument)
     struct operation_world *w = argument;
     struct attributes made;
     struct open_file *file = make_unnamed(w, O_RDWR, &made);
-    uint64_t mark = operation_reclaim_mark(w->volume);
-    assert_false(operation_reclaim_since(w->volume, mark));
+    struct reclaim early = operation_reclaim_begin(w->volume), during = early;
+    assert_false(operation_reclaim_some(w->volume, &early));
     assert_int_equal(operation_release(w->volume, file), 0);
     while (operation_reclaim(w->volume))
         continue;
-    assert_true(operation_reclaim_since(w->volume, mark));
-    assert_false(operation_reclaim_since(w->volume, operation_reclaim_mark(w->volume)));
+    struct reclaim late = operation_reclaim_begin(w->volume);
+    assert_true(operation_reclaim_some(w->volume, &during));
+    assert_false(operation_reclaim_some(w->volume, &late));
 }
 
 static void test_freed_during_an_operation(void **state)

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// Long work on one inode that ends early when its locks are wanted (rule 134). Between two of its
+// transactions the inode is as a crash may leave it, so the next slice simply begins again.
+//
+//   locks ─► step ─ pause ─ step ─ pause: over ─► -ERESTART ─► locks released ─► the next slice
+#pragma once
+
+#include <stdbool.h>
+
+struct inode;
+struct lock_set;
+struct volume;
+
+enum { WORK_SLICE_STEPS = 128 }; // after which other work of the same kind gets a turn
+
+// The work finds it in `inode->slice`.
+struct work_slice {
+    const struct lock_set *locks;
+    // The owner's own reasons to end it, asked after each step. May be NULL.
+    bool (*must_end)(struct work_slice *slice);
+    unsigned step_count;
+    bool has_advanced; // it has changed something, so the next slice has less to do
+};
+
+// Between two steps, in place of transaction_pause. `has_advanced`: as in the slice. 0, which is
+// the only answer for an inode without a slice; or -ERESTART, which the caller passes on. Waits.
+int work_slice_pause(struct inode *inode, bool has_advanced);

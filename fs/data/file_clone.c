@@ -137,6 +137,7 @@ static int run_step(const struct file_clone *clone, uint64_t *at, unsigned count
     transaction_add_cost(&t, extent_map_change_cost(clone->to, 2 * step.count));
     transaction_add_space_changes(&t, step.count);
     allocator_want_sharing(&t.space, step.count);
+    t.is_owed = clone->is_allowed;
     result = transaction_run(&t, share_runs, &step);
     if (result == 0 && SABOTAGE(clone_count_apart)) {
         journal_sync(t.volume->journal);

@@ -13,6 +13,7 @@ struct file_clone {
     uint64_t from_block, to_block; // where it begins in each
     uint64_t block_count;          // of `from`, holes included
     uint64_t size;                 // of `to` in the end: it grows with what it has
+    bool is_allowed;               // quotas have been asked, and do not refuse it
 };
 
 // LOCK_INODE of both is held EXCLUSIVE; both have everything in their maps, and their lanes are

@@ -63,6 +63,14 @@ int fuse_clone_group_add(struct fuse_server *server, struct fuse_clone_group **g
     return 0;
 }
 
+int fuse_clone_group_credit(struct fuse_clone_group *group, uint64_t to, struct clone_credit credit)
+{
+    if (group == NULL || group->pairs[group->count - 1].to != to)
+        return -EINVAL;
+    group->pairs[group->count - 1].credit = credit;
+    return 0;
+}
+
 // The kernel does not know that an ioctl has changed the targets.
 int fuse_clone_group_run(struct fuse_server *server, const struct fuse_clone_group *group)
 {

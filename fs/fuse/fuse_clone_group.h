@@ -13,6 +13,9 @@ struct fuse_server;
 // at the limits; the volume's failure. Does not wait.
 int fuse_clone_group_add(struct fuse_server *server, struct fuse_clone_group **group,
                          const struct clone_pair *pair);
+// Gives the newest pair its credit. 0; -EINVAL if `to` is not its target. Does not wait.
+int fuse_clone_group_credit(struct fuse_clone_group *group, uint64_t to,
+                            struct clone_credit credit);
 // Makes the clones; as operation_clone_group. Waits.
 int fuse_clone_group_run(struct fuse_server *server, const struct fuse_clone_group *group);
 // Closes the files. NULL is allowed. Waits.

@@ -81,7 +81,8 @@ static int join_group(struct fuse_request *request, bool keeps_times)
     struct fuse_handle *leader = find_source(server, request->in.clone.group);
     if (source == NULL || leader == NULL)
         return -EINVAL;
-    struct clone_pair pair = {source->inode, request->handle->inode, keeps_times};
+    struct clone_pair pair = {
+        .from = source->inode, .to = request->handle->inode, .keeps_times = keeps_times};
     result = fuse_clone_group_add(server, &leader->led_group, &pair);
     if (result == 0)
         request->handle->clone_group = request->in.clone.group;
@@ -103,6 +104,24 @@ static int run_join_group_with_times(struct fuse_request *request)
     if (request->who.uid != 0 && request->who.uid != target.stat.st_uid)
         return -EPERM;
     return join_group(request, true);
+}
+
+// Nothing makes the caller delete that file, so a user could exceed any limit. A file with a second
+// name keeps its blocks.
+static int run_name_replaced(struct fuse_request *request)
+{
+    struct attributes old;
+    if (request->who.uid != 0)
+        return -EPERM;
+    int result = operation_get_attributes(request->server->volume, request->in.clone.source, &old);
+    if (result != 0)
+        return result;
+    const struct fuse_handle *leader = find_source(request->server, request->handle->clone_group);
+    if (leader == NULL || !S_ISREG(old.stat.st_mode) || old.stat.st_nlink != 1)
+        return -EINVAL;
+    struct clone_credit credit = {old.stat.st_uid, old.stat.st_gid, old.project,
+                                  (uint64_t)old.stat.st_blocks / (BLOCK_BYTES / 512)};
+    return fuse_clone_group_credit(leader->led_group, request->handle->inode, credit);
 }
 
 // The group is taken from its leader first, which may be closed while the clones are made.
@@ -199,6 +218,9 @@ static const struct {
     {LUNFS_IOC_CLONE_ADD,
      sizeof(struct lunfs_clone_part),
      {"clone add", run_join_group_with_times, reply_done, false, NULL}},
+    {LUNFS_IOC_CLONE_REPLACES,
+     sizeof(uint64_t),
+     {"clone replaces", run_name_replaced, reply_done, false, NULL}},
     {LUNFS_IOC_CLONE_GROUP,
      sizeof(uint64_t),
      {"clone group", run_clone_group, reply_done, false, NULL}},

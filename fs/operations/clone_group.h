@@ -8,10 +8,19 @@
 
 struct volume;
 
+// What quotas count for a file.
+struct clone_credit {
+    uint32_t uid, gid, project;
+    uint64_t block_count;
+};
+
 // Inodes of regular files. That `to` is open is not needed, but keeps one without a name alive.
 struct clone_pair {
     uint64_t from, to;
     bool keeps_times; // `to` gets the access and modification time of `from`
+    // Of the file that `to` is going to replace, or zeros. Quotas refuse a group with credits only
+    // for what its clones take beyond them (rule 136), so the caller must be one that quotas trust.
+    struct clone_credit credit;
 };
 
 // As operation_clone for each pair, and at the same moment for all: a write that was complete

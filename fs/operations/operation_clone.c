@@ -24,6 +24,7 @@
 #include "fs/locks/inode_locks.h"
 #include "fs/operations/clone_group.h"
 #include "fs/operations/operation_private.h"
+#include "fs/quota/quota.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
 #include "fs/walks/map_clone.h"
@@ -35,6 +36,7 @@ struct cloning {
     struct inode from, to;
     bool is_loaded;
     bool shares_map;
+    bool is_allowed; // by quotas
 };
 
 // --- the volume's feature -----------------------------------------------------------------------
@@ -172,13 +174,14 @@ static int clone_blocks(struct cloning *c)
 {
     c->shares_map = map_clone_is_possible(c->from_open, &c->from, &c->to);
     if (c->shares_map)
-        return map_clone(&c->from, &c->to);
+        return map_clone(&c->from, &c->to, c->is_allowed);
     uint64_t size = inode_size(&c->from);
     struct file_clone clone = {
         .from = &c->from,
         .to = &c->to,
         .block_count = (size + BLOCK_BYTES - 1) / BLOCK_BYTES,
         .size = size,
+        .is_allowed = c->is_allowed,
     };
     int result = file_clone_blocks(&clone);
     return result != 0 ? result : file_size_set(&c->to, c->to_open, size);
@@ -208,6 +211,7 @@ struct group {
     const struct clone_pair *pairs;
     size_t count;
     struct inode_locks locks;
+    bool is_allowed; // quotas have been asked for all of it
 };
 
 static int prepare_all(const struct group *group)
@@ -248,6 +252,54 @@ static int check_pairs(const struct group *group)
         coroutine_pause_in_loop(group->volume->scheduler, i);
     }
     return 0;
+}
+
+static bool has_credit(const struct group *group)
+{
+    for (size_t i = 0; i < group->count; i++) {
+        if (group->pairs[i].credit.block_count > 0)
+            return true;
+    }
+    return false;
+}
+
+static int add_net_change(struct volume *volume, const struct clone_pair *pair,
+                          struct quota_charge *charge)
+{
+    const struct clone_credit *credit = &pair->credit;
+    struct cloning c = {.is_loaded = false};
+    int result = load(&c, volume, pair->from, pair->to);
+    if (result != 0)
+        return result;
+    quota_charge_add(charge, inode_uid(&c.to), inode_gid(&c.to), inode_project(&c.to),
+                     (int64_t)inode_block_count(&c.from), 0);
+    if (credit->block_count > 0)
+        quota_charge_add(charge, credit->uid, credit->gid, credit->project,
+                         -(int64_t)credit->block_count, 0);
+    unload(&c);
+    return 0;
+}
+
+// A group with more owners than one charge holds is judged clone by clone, without its credits.
+static int ask_for_net_change(struct group *group)
+{
+    struct quota *quota = group->volume->quota;
+    struct quota_charge charge = {.count = 0};
+    int result = has_credit(group) ? quota_charge_begin(quota, &charge) : 0;
+    if (result != 0 || !charge.is_counting)
+        return result;
+    quota_charge_end(quota, &charge);
+    struct quota_charge net = {.is_counting = true};
+    for (size_t i = 0; i < group->count && result == 0; i++) {
+        if (net.count + 2 * QUOTA_KIND_COUNT > QUOTA_CHARGE_OWNERS_MAX)
+            return 0;
+        result = add_net_change(group->volume, &group->pairs[i], &net);
+        coroutine_pause_in_loop(group->volume->scheduler, i);
+    }
+    if (result == 0)
+        result = quota_take(quota, &net);
+    group->is_allowed = result == 0;
+    return result;
 }
 
 // The locks keep writers out, so the inodes need not stay loaded: each would pin a cache block.
@@ -294,10 +346,10 @@ static int copy_times(struct cloning *c)
     return transaction_run(&t, take_times, c);
 }
 
-static int clone_pair(struct volume *volume, const struct clone_pair *pair, bool *shares_map)
+static int clone_pair(const struct group *group, const struct clone_pair *pair, bool *shares_map)
 {
-    struct cloning c = {.is_loaded = false};
-    int result = load(&c, volume, pair->from, pair->to);
+    struct cloning c = {.is_allowed = group->is_allowed};
+    int result = load(&c, group->volume, pair->from, pair->to);
     if (result == 0)
         result = clone_loaded(&c);
     if (result == 0 && pair->keeps_times)
@@ -315,7 +367,7 @@ static int clone_all(struct group *group)
     int result = 0;
     for (size_t i = 0; i < group->count && result == 0; i++) {
         bool shares_map;
-        result = clone_pair(group->volume, &group->pairs[i], &shares_map);
+        result = clone_pair(group, &group->pairs[i], &shares_map);
         needs_checkpoint |= shares_map && !SABOTAGE(map_skip_checkpoint);
         inode_locks_drop(&group->locks, group->pairs[i].from);
         if (!shares_map)
@@ -357,6 +409,8 @@ int operation_clone_group(struct volume *volume, const struct clone_pair *pairs,
     if (result != 0)
         return result;
     result = check_pairs(&group);
+    if (result == 0)
+        result = ask_for_net_change(&group);
     if (result == 0)
         result = stop_all(&group);
     if (result == 0)

@@ -18,6 +18,11 @@
 // that will start it. E2BIG: the group has LUNFS_CLONE_FILES_MAX targets. ENFILE: all groups of the
 // mount together have twice as many.
 //
+// Root may name the file that the group's newest target is going to replace. Quotas then refuse the
+// group only for what it takes beyond such files, and are exceeded until those are deleted:
+//
+//   ioctl(to, LUNFS_IOC_CLONE_REPLACES, &inode_number);
+//
 // The first clone of a large file reads its extent map once. A program that stops a guest for the
 // clone has that done beforehand; it does nothing where maps cannot be shared:
 //
@@ -43,10 +48,11 @@ struct lunfs_clone_part {
     uint64_t source, group; // tokens
 };
 
-#define LUNFS_IOC_CLONE_SOURCE  _IOR(0xec, 1, uint64_t)
-#define LUNFS_IOC_CLONE         _IOW(0xec, 2, uint64_t)
-#define LUNFS_IOC_CLONE_PART    _IOW(0xec, 3, struct lunfs_clone_part)
-#define LUNFS_IOC_CLONE_GROUP   _IOW(0xec, 4, uint64_t)
-#define LUNFS_IOC_USAGE         _IOR(0xec, 5, struct lunfs_usage)
-#define LUNFS_IOC_CLONE_ADD     _IOW(0xec, 6, struct lunfs_clone_part)
-#define LUNFS_IOC_CLONE_PREPARE _IO(0xec, 8)
+#define LUNFS_IOC_CLONE_SOURCE   _IOR(0xec, 1, uint64_t)
+#define LUNFS_IOC_CLONE          _IOW(0xec, 2, uint64_t)
+#define LUNFS_IOC_CLONE_PART     _IOW(0xec, 3, struct lunfs_clone_part)
+#define LUNFS_IOC_CLONE_GROUP    _IOW(0xec, 4, uint64_t)
+#define LUNFS_IOC_USAGE          _IOR(0xec, 5, struct lunfs_usage)
+#define LUNFS_IOC_CLONE_ADD      _IOW(0xec, 6, struct lunfs_clone_part)
+#define LUNFS_IOC_CLONE_PREPARE  _IO(0xec, 8)
+#define LUNFS_IOC_CLONE_REPLACES _IOW(0xec, 10, uint64_t)

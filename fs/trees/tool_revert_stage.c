@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "fs/protocol/clone_request.h"
 #include "fs/protocol/file_identity.h"
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_clone_tree.h"
@@ -144,6 +145,15 @@ static int give_attributes(struct staging *staging, const struct tool_clone_entr
     return tool_attributes_give(entry->from, entry->to, &access);
 }
 
+// Only root may, and an older daemon does not know the request. Quotas then count the whole clone.
+static void claim_credit(const struct tool_clone_entry *entry, const struct present *present)
+{
+    uint64_t inode = present->status.st_ino;
+    if (present->file >= 0 && S_ISREG(entry->status.st_mode) &&
+        present->status.st_dev == entry->replaced->status.st_dev)
+        ioctl(entry->to, LUNFS_IOC_CLONE_REPLACES, &inode);
+}
+
 static bool finish_entry(struct staging *staging, const struct tool_clone_entry *entry,
                          const struct present *present)
 {
@@ -152,6 +162,7 @@ static bool finish_entry(struct staging *staging, const struct tool_clone_entry 
         return true; // only its entries are moved
     if (!check_origin(revert, entry, present))
         return false;
+    claim_credit(entry, present);
     bool is_given = give_attributes(staging, entry, present) == 0 &&
                     (S_ISREG(entry->status.st_mode) ||
                      tool_attributes_set_times(entry->to, &entry->status) == 0);

@@ -138,7 +138,7 @@ static int change_roots(struct transaction *t, void *context)
     return result != 0 ? result : map_tree_share(sharing->from, sharing->to, t->handle);
 }
 
-int map_clone(struct inode *from, struct inode *to)
+int map_clone(struct inode *from, struct inode *to, bool is_allowed)
 {
     struct sharing sharing = {.from = from, .to = to};
     struct transaction t;
@@ -151,5 +151,6 @@ int map_clone(struct inode *from, struct inode *to)
     transaction_add_space_changes(&t, 1);
     allocator_want_free(&t.space, sharing.node);
     allocator_want_sharing(&t.space, 1);
+    t.is_owed = is_allowed;
     return transaction_run(&t, change_roots, &sharing);
 }

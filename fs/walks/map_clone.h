@@ -18,5 +18,6 @@ int map_clone_prepare_some(struct open_inode *open, struct inode *inode);
 bool map_clone_is_possible(const struct open_inode *from_open, const struct inode *from,
                            const struct inode *to);
 // `to` gets the map and the size of `from`, in one transaction. Both are drained and flushed. `to`
-// must stay locked until a checkpoint has followed (rule 91). 0; -ENOSPC, -EDQUOT. Waits.
-int map_clone(struct inode *from, struct inode *to);
+// must stay locked until a checkpoint has followed (rule 91). 0; -ENOSPC; -EDQUOT unless
+// `is_allowed`. Waits.
+int map_clone(struct inode *from, struct inode *to, bool is_allowed);

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "fs/admin/damage.h"
+#include "fs/operations/clone_group.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
 #include "tests/unit/fs/operation_world.h"
@@ -548,12 +549,57 @@ static void test_a_feature_is_not_set_in_the_backups_alone(void **state)
     operation_world_run(*state, switching_without_the_first_superblock);
 }
 
+// A disk of 100 blocks has a snapshot of `snapshot_blocks`, and the limit leaves 10 more.
+static int revert(struct operation_world *w, size_t snapshot_blocks, bool has_credit)
+{
+    static const char *const names[] = {"disk", "snapshot", "staged"};
+    const size_t block_counts[] = {100, snapshot_blocks, 0};
+    struct attributes made[3];
+    assert_int_equal(limit(w, user, 100 + snapshot_blocks + 10, 0), 0);
+    for (int i = 0; i < 3; i++) {
+        struct open_file *file = make_open(w, names[i], &made[i]);
+        if (block_counts[i] > 0)
+            assert_int_equal(write_blocks(w, file, 0, block_counts[i]), block_counts[i] * BLOCK);
+        assert_int_equal(operation_release(w->volume, file), 0);
+    }
+    struct clone_pair pair = {.from = made[1].inode, .to = made[2].inode};
+    if (has_credit)
+        pair.credit = (struct clone_credit){user.id, group.id, 0, 100};
+    int result = operation_clone_group(w->volume, &pair, 1);
+    uint64_t data_blocks = 100 + (result == 0 ? 2 : 1) * snapshot_blocks;
+    assert_in_range(row_of(w, user).blocks, data_blocks, data_blocks + 2); // with the maps' nodes
+    expect_sums(w);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(operation_unlink(w->volume, w->root, names[i]), 0);
+    operation_reclaim(w->volume);
+    return result;
+}
+
+static void reverting(void *argument)
+{
+    struct operation_world *w = argument;
+    assert_int_equal(switch_to(w, true), 0);
+    for (int shares_map = 0; shares_map < 2; shares_map++) {
+        w->volume->options.shares_small_maps = shares_map;
+        assert_int_equal(revert(w, 100, false), -EDQUOT);
+        assert_int_equal(revert(w, 100, true), 0);
+        assert_int_equal(revert(w, 108, true), 0);
+        assert_int_equal(revert(w, 111, true), -EDQUOT);
+    }
+}
+
+static void test_a_revert_is_charged_its_net_change(void **state)
+{
+    operation_world_run(*state, reverting);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_counts_what_is_there),
         OPERATION_TEST(test_charges_and_gives_back),
         OPERATION_TEST(test_refuses_what_is_too_much),
+        OPERATION_TEST(test_a_revert_is_charged_its_net_change),
         OPERATION_TEST(test_refuses_bad_limits),
         OPERATION_TEST(test_soft_limits_have_a_grace),
         OPERATION_TEST(test_statfs_shows_a_projects_limit),

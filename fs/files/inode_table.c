@@ -26,6 +26,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
+#include "fs/locks/owned_locks.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 
@@ -50,6 +51,7 @@ struct inode_table {
     struct wait_queue flush_ended;
     struct look_ahead_listing listings[LOOK_AHEAD_LISTINGS];
     struct awaited_disks awaited_disks;
+    struct owned_locks owned_locks;
     struct claim_witness claim_witness;
     struct pass_pool pass_pool;
     struct io_buffers *buffers;
@@ -58,6 +60,12 @@ struct inode_table {
 // --- life --------------------------------------------------------------------------------------
 
 static void on_flush_timer(struct environment_timer *timer);
+
+static bool is_owned(struct volume *volume, uint64_t number)
+{
+    const struct open_inode *open = open_inode_find(volume, number);
+    return open != NULL && open->keeps_claim;
+}
 
 struct inode_table *inode_table_new(struct volume *volume)
 {
@@ -68,6 +76,7 @@ struct inode_table *inode_table_new(struct volume *volume)
     CHECK(table->buffers != NULL);
     table->reaper = reaper_new(volume);
     table->past_blocks = past_blocks_new(volume);
+    owned_locks_init(&table->owned_locks, volume, is_owned);
     table->flush_timer.fire = on_flush_timer;
     wait_queue_init(&table->drained);
     wait_queue_init(&table->flush_ended);
@@ -80,6 +89,7 @@ struct inode_table *inode_table_new(struct volume *volume)
 void inode_table_stop(struct inode_table *table)
 {
     table->is_stopping = true;
+    owned_locks_stop(&table->owned_locks);
     if (table->flush_is_armed)
         environment_timer_disarm(table->volume->environment, &table->flush_timer);
     table->flush_is_armed = false;
@@ -287,6 +297,8 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
         open->ahead_first = open->ahead_end = 0; // others may allocate there
     open->has_late_time = atomic_load(&open->pass.modified_ns) != 0;
     open_inode_note_rivals(open);
+    if (open->keeps_claim)
+        owned_locks_note_loss(&volume->inodes->owned_locks, open->number);
     if (keep != RIGHT_NONE && was_published)
         publish_what_is_kept(open, keep);
     open_inode_put(open);

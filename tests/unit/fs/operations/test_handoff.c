@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "base/block/block_device.h"
 #include "base/check.h"
 #include "fs/files/receipts.h"
 #include "fs/locks/cluster_lock.h"
@@ -311,6 +312,36 @@ static void test_removals_of_another_nodes_files_are_fetched_ahead(void **state)
     assert_int_equal(trial.found, 0);
 }
 
+// The messages of a write that follows a look from another node, twice over.
+static void write_after_looks(struct trial *trial)
+{
+    struct handoff_world *w = trial->w;
+    struct volume *volume = w->nodes[A].volume;
+    struct open_file *disk = handoff_create(w, A, 0);
+    struct claim_wish wish = {.claim = {.export_id = {1}, .node_id = 1}};
+    void *data = block_buffer_new(BLOCK_BYTES);
+    CHECK(operation_claim(volume, disk, &wish) == 0);
+    CHECK(operation_write(volume, disk, 0, data, BLOCK_BYTES) == BLOCK_BYTES);
+    for (unsigned node = B; node <= C; node++) {
+        handoff_stat(w, node, 0);
+        handoff_sleep(w, 100 * HANDOFF_MS);
+        struct handoff_costs before = handoff_costs_now(w);
+        CHECK(operation_write(volume, disk, 0, data, BLOCK_BYTES) == BLOCK_BYTES);
+        trial->found += handoff_costs_since(w, before).messages;
+    }
+    free(data);
+    CHECK(operation_end_claim(disk, false) == 0);
+    handoff_close(w, A, disk);
+}
+
+static void test_a_disk_needs_no_other_node_after_a_look(void **state)
+{
+    (void)state;
+    struct trial trial = {.measured = write_after_looks};
+    run(&trial);
+    assert_int_equal(trial.found, 0);
+}
+
 static void test_nobody_starves(void **state)
 {
     (void)state;
@@ -334,6 +365,7 @@ int main(void)
         cmocka_unit_test(test_a_few_busy_files_leave_the_others_alone),
         cmocka_unit_test(test_removals_share_their_commits),
         cmocka_unit_test(test_removals_of_another_nodes_files_are_fetched_ahead),
+        cmocka_unit_test(test_a_disk_needs_no_other_node_after_a_look),
         cmocka_unit_test(test_nobody_starves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
 #include "fs/check/passes/group_details.h"
 #include "fs/check/passes/passes.h"
 #include "fsck/repair/commit.h"
+#include "fsck/repair/losses.h"
 #include "fsck/repair/repair.h"
 #include "fsck/repair/undo.h"
 
@@ -22,7 +23,7 @@ static int run_round(struct check *check)
 {
     check_forget_round(check);
     memset(check->problems.counts, 0, sizeof(check->problems.counts));
-    check->problems.is_silent = !check->options->is_verbose;
+    check->problems.is_silent = !check->options->is_verbose || check->is_dry_run;
     check->round++;
     check_note(check, "round %u", check->round + 1);
     int result = pass1_slots_again(check);
@@ -54,9 +55,8 @@ static int refuse_outside(struct check *check)
         "additional LUN is missing. Nothing was repaired; --shrink discards those blocks");
 }
 
-static int put_right(struct check *check)
+static int repair_in_memory(struct check *check)
 {
-    check->found = check->problems;
     while (problem_stage_first(&check->problems) != PROBLEM_STAGE_COMMIT) {
         if (reaches_outside(check))
             return refuse_outside(check);
@@ -77,7 +77,25 @@ static int put_right(struct check *check)
         if (result < 0)
             return result;
     }
-    return commit(check);
+    return losses_resolve(check);
+}
+
+static int put_right(struct check *check)
+{
+    int result = repair_in_memory(check);
+    return result == 0 ? commit(check) : result;
+}
+
+// The repair of -y without its writes. The verdict is about the volume as it is.
+static int learn_losses(struct check *check)
+{
+    const struct check_totals totals = check->totals;
+    check->is_dry_run = true;
+    int result = repair_in_memory(check);
+    check->is_dry_run = false;
+    check->totals = totals;
+    check->problems = check->found;
+    return result == -ECANCELED ? result : 0; // It has said why a repair would fail.
 }
 
 static int check_volume(struct check *check)
@@ -96,6 +114,8 @@ static int check_volume(struct check *check)
     check->found = check->problems;
     if (result == 0 && problem_count(&check->problems) > 0 && check_may_repair(check))
         result = put_right(check);
+    else if (result == 0 && check->plans_repair && problem_unsafe_count(&check->problems) > 0)
+        result = learn_losses(check);
     return result;
 }
 
@@ -103,11 +123,12 @@ static int check_volume(struct check *check)
 
 static void print_counts(struct check *check)
 {
+    const struct check_totals *totals = &check->totals;
     check_note(check, "%llu file%s, %llu %s, %llu orphan%s, %llu block%s used",
-               (ull)check->file_count, plural_s(check->file_count), (ull)check->directory_count,
-               plural(check->directory_count, "directory", "directories"), (ull)check->orphan_count,
-               plural_s(check->orphan_count), (ull)check->space.used_block_count,
-               plural_s(check->space.used_block_count));
+               (ull)totals->file_count, plural_s(totals->file_count), (ull)totals->directory_count,
+               plural(totals->directory_count, "directory", "directories"),
+               (ull)totals->orphan_count, plural_s(totals->orphan_count),
+               (ull)totals->used_block_count, plural_s(totals->used_block_count));
 }
 
 static const char *why_nothing_was_done(const struct check *check)
@@ -131,6 +152,8 @@ static int sum_up(struct check *check)
     }
     problem_report_end(&check->found);
     print_counts(check);
+    if (check->problem_sink == NULL && problem_unsafe_count(&check->found) > 0)
+        losses_print(check->losses, check->was_changed, check->out);
     if (errors > 0 && !check->was_changed) {
         fprintf(check->out, "%s: %llu problem%s, %s\n", path, (ull)errors, plural_s(errors),
                 why_nothing_was_done(check));
@@ -188,6 +211,7 @@ static int status_of(struct check *check, int result)
 int check_run(struct check *check)
 {
     check_init(check);
+    check->plans_repair = check->losses != NULL && !check->options->is_preen;
     int result = pass0_superblock(check);
     if (result == 0)
         result = check->options->restore_path != NULL ? undo_restore(check) : check_volume(check);

@@ -16,6 +16,7 @@
 #include "fs/probe/signatures.h"
 #include "fsck/check_run.h"
 #include "fsck/json_report.h"
+#include "fsck/repair/losses.h"
 #include "fsck/rescue.h"
 
 static int refuse(const struct fsck_options *options, int error)
@@ -103,6 +104,8 @@ int main(int argc, char **argv)
     check->log = &log;
     check->out = stdout;
     check->stop = &stop;
+    struct losses losses = {};
+    check->losses = &losses;
     struct json_report report;
     if (options.is_json)
         json_report_begin(&report, check);
@@ -118,6 +121,7 @@ int main(int argc, char **argv)
     }
     if (options.is_json)
         json_report_end(&report, check, status);
+    losses_deinit(&losses);
     free(check);
     return cli_flush_output("fsck.lunfs") ? status : status | FSCK_EXIT_OPERATIONAL;
 }

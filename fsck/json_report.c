@@ -8,6 +8,7 @@
 #include "base/cli/json.h"
 #include "base/json.h"
 #include "fsck/options.h"
+#include "fsck/repair/losses.h"
 
 static void take_problem(struct problem_sink *sink, enum problem problem, uint64_t block,
                          const char *detail)
@@ -71,6 +72,24 @@ static struct json_object *describe_totals(const struct check_totals *totals)
     return object;
 }
 
+static struct json_object *describe_losses(const struct losses *losses, int status)
+{
+    if (!losses->is_complete && status != FSCK_EXIT_CLEAN)
+        return NULL;
+    struct json_object *rows = json_object_new_array();
+    for (size_t i = 0; i < losses->count; i++) {
+        const struct loss *loss = &losses->all[i];
+        struct json_object *row = json_append_object(rows);
+        json_add_text(row, "kind", loss_kind_name(loss->kind));
+        json_add_text(row, "path", loss->path);
+        if (loss->kind != LOSS_DATA)
+            continue;
+        json_add_number(row, "offset", loss->offset);
+        json_add_number(row, "length", loss->end - loss->offset);
+    }
+    return rows;
+}
+
 static struct json_object *split_lines(char *text)
 {
     struct json_object *lines = json_object_new_array();
@@ -90,6 +109,7 @@ void json_report_end(struct json_report *report, struct check *check, int status
     json_object_object_add(object, "problem_counts", count_problems(check));
     json_object_object_add(object, "problems", report->problems);
     json_object_object_add(object, "totals", describe_totals(&check->totals));
+    json_object_object_add(object, "losses", describe_losses(check->losses, status));
     json_object_object_add(object, "messages", split_lines(report->messages));
     cli_json_print(object);
     json_object_put(object);

@@ -37,6 +37,7 @@
 #include "fs/check/compact/block_set.h"
 #include "fs/check/compact/subtree_cache.h"
 #include "fs/check/inode_table.h"
+#include "fs/check/lost_nodes.h"
 #include "fs/check/map_node.h"
 #include "fs/check/overlaps.h"
 #include "fs/check/problem.h"
@@ -50,6 +51,7 @@
 #include "journal/journal.h"
 
 struct block_reader;
+struct losses;
 struct seen_blocks;
 
 // The volume is in use meanwhile (fs/check/scrub/scrub.h), so no block is kept in a cache.
@@ -73,14 +75,11 @@ struct block_numbers {
 
 void block_numbers_add(struct block_numbers *numbers, uint64_t block);
 
-// An inner node of a map tree that cannot be read, once for each inode that has it.
-struct lost_node {
-    uint64_t inode;
-    struct map_place place;
-};
-
-struct lost_nodes {
-    struct lost_node *all;
+// Blocks of which nobody knows whether they are free, because a free space tree is damaged.
+struct unknown_space {
+    struct unknown_range {
+        uint64_t first, end;
+    } * ranges; // ascending
     size_t count;
 };
 
@@ -174,7 +173,8 @@ struct check {
     struct block_set shared_nodes; // of map trees: what they own is in `space`
     struct subtree_cache subtrees;
     struct lost_nodes lost_nodes;
-    struct block_numbers parentless; // tree nodes with fewer owners than their group says
+    struct block_numbers unclaimed_nodes; // tree nodes that are neither used nor free
+    struct unknown_space unknown_space;
     bool has_map_trees;
     uint64_t file_count, directory_count, orphan_count;
     bool has_lost_names; // in this round or one before: directories were damaged
@@ -184,6 +184,11 @@ struct check {
     struct space_pool pool; // for new blocks
     struct problems found;  // by the first round
     bool is_beyond_repair;
+    bool plans_repair;     // if it may not repair, it does so in memory to learn the losses
+    bool is_dry_run;       // ... and is doing that now
+    struct losses *losses; // fsck/repair/losses.h; they outlast check_run. NULL: nobody asks
+    bool has_reconnected;  // fsck/repair/reconnect.c
+    struct block_set adopted_leaves; // ... has found that these belong to their owner's own tree
 
     bool was_changed; // something was written
 };
@@ -220,5 +225,5 @@ int check_fail(struct check *check, int error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 // A line of information, only with -v.
 void check_note(struct check *check, const char *format, ...) __attribute__((format(printf, 2, 3)));
-// A line that says what the repair does.
+// A line that says what the repair does. A dry run prints none.
 void check_tell(struct check *check, const char *format, ...) __attribute__((format(printf, 2, 3)));

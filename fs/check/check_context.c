@@ -58,7 +58,7 @@ static void print_line(struct check *check, const char *format, va_list argument
 
 void check_note(struct check *check, const char *format, ...)
 {
-    if (!check->options->is_verbose)
+    if (!check->options->is_verbose || check->is_dry_run)
         return;
     va_list arguments;
     va_start(arguments, format);
@@ -68,6 +68,8 @@ void check_note(struct check *check, const char *format, ...)
 
 void check_tell(struct check *check, const char *format, ...)
 {
+    if (check->is_dry_run)
+        return;
     va_list arguments;
     va_start(arguments, format);
     print_line(check, format, arguments);

@@ -50,7 +50,8 @@ struct space_group {
     bool has_shared_data, has_shared_nodes;
     bool needs_details; // it is never tallied
     bool has_all_references;
-    bool is_tallied; // `runs` has only those that are not in the tally yet
+    bool has_lost_references; // blocks may have more owners than `references` says
+    bool is_tallied;          // `runs` has only those that are not in the tally yet
     struct space_tally tally;
 };
 

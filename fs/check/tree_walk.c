@@ -20,11 +20,15 @@ struct place {
     struct range range;
 };
 
-static void damage(struct tree_walk *walk, uint64_t block, const char *reason)
+static void damage(struct tree_walk *walk, const struct place *place, const char *reason)
 {
+    const struct range *range = &place->range;
     walk->is_damaged = true;
-    problem_report(&walk->check->problems, walk->problem, block, "%s (owner %llu)", reason,
+    problem_report(&walk->check->problems, walk->problem, place->block, "%s (owner %llu)", reason,
                    (unsigned long long)walk->owner);
+    if (walk->lost != NULL)
+        walk->lost(walk, place->block, place->level, range->has_low ? &range->low : NULL,
+                   range->has_high ? &range->high : NULL);
 }
 
 static bool is_in_range(const struct range *range, const struct format_key *key)
@@ -71,7 +75,7 @@ static bool visit_child(struct tree_walk *walk, const struct place *place)
     if (check->online != NULL)
         check->online->position = place->range.low;
     if (!geometry_is_data_range(&check->geometry, place->block, 1)) {
-        damage(walk, place->block, "a tree pointer is outside the allocation groups");
+        damage(walk, place, "a tree pointer is outside the allocation groups");
         return true;
     }
     CLEANUP_FREE struct tree_block_disk *disk = malloc(sizeof(*disk));
@@ -79,7 +83,7 @@ static bool visit_child(struct tree_walk *walk, const struct place *place)
                               : block_reader_read_verified(check->reader, BLOCK_TYPE_TREE_NODE,
                                                            place->block, walk->owner, disk);
     if (result < 0) {
-        damage(walk, place->block, error_text(result));
+        damage(walk, place, error_text(result));
         return true;
     }
     return visit(walk, disk->area, sizeof(disk->area), place);
@@ -118,11 +122,11 @@ static bool visit(struct tree_walk *walk, const void *area, size_t area_bytes,
     const char *reason = NULL;
     bool is_root = place->level < 0;
     if (format_node_open(&node, area, area_bytes, &reason) < 0)
-        damage(walk, place->block, reason);
+        damage(walk, place, reason);
     else if (!is_root && node.level != place->level)
-        damage(walk, place->block, "a tree node has the wrong level");
+        damage(walk, place, "a tree node has the wrong level");
     else if (!keys_are_in_range(&node, &place->range))
-        damage(walk, place->block, "a tree node has keys outside its range");
+        damage(walk, place, "a tree node has keys outside its range");
     else if (!is_root && walk->node != NULL && !walk->node(walk, place->block))
         return false;
     else

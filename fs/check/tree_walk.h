@@ -26,6 +26,10 @@ struct tree_walk {
     // A block of the tree, its range already checked; NULL: of no interest.
     bool (*node)(struct tree_walk *walk, uint64_t block);
     bool (*item)(struct tree_walk *walk, uint64_t block, const struct format_item *item);
+    // A node that cannot be read, in the order of the keys too; NULL: of no interest. The root's
+    // level is -1. Its keys were from `low` up to `high`, of which NULL means no limit.
+    void (*lost)(struct tree_walk *walk, uint64_t block, int level, const struct format_key *low,
+                 const struct format_key *high);
     void *context;
     bool is_damaged; // afterwards: parts were not seen, because of damage or in a probe
 };

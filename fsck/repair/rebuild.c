@@ -15,6 +15,7 @@
 #include "fs/check/passes/inode_items.h"
 #include "fs/check/passes/inode_map.h"
 #include "fs/check/tree_walk.h"
+#include "fsck/repair/losses.h"
 #include "fsck/repair/rebuild_access_lists.h"
 #include "fsck/repair/rebuild_entries.h"
 #include "fsck/repair/rebuild_extents.h"
@@ -36,7 +37,8 @@ struct rebuild {
     uint64_t inline_bytes;
     size_t inline_end; // in `items`
     uint64_t node_count;
-    bool is_changed;
+    uint64_t met_entry_count, met_xattr_count, met_inline_bytes; // whether they stay or not
+    bool is_changed, is_damaged;
 };
 
 // --- attributes and inline content -----------------------------------------------------------
@@ -70,7 +72,11 @@ static void keep_plain(struct rebuild *rebuild, const struct format_item *item)
 static bool keep_item(struct tree_walk *walk, uint64_t block, const struct format_item *item)
 {
     struct rebuild *rebuild = walk->context;
-    if (item->key.kind != ITEM_XATTR || (item->key.minor & 0xffff) == 0)
+    bool is_first_chunk = (item->key.minor & 0xffff) == 0;
+    rebuild->met_entry_count += item->key.kind == ITEM_DIRENT;
+    rebuild->met_xattr_count += item->key.kind == ITEM_XATTR && is_first_chunk;
+    rebuild->met_inline_bytes += item->key.kind == ITEM_INLINE ? item->length : 0;
+    if (item->key.kind != ITEM_XATTR || is_first_chunk)
         drop_cut_attribute(rebuild);
     if (!inode_items_judge(rebuild->judge, block, item) || item->key.kind == ITEM_DEBT)
         rebuild->is_changed = true;
@@ -125,7 +131,7 @@ static bool gather_item(struct tree_walk *walk, uint64_t block, const struct for
     return true;
 }
 
-// Leaves that say whose they are, but to which no way leads from the root any more.
+// Leaves to which no way leads from the root any more, and which are known to be the inode's.
 static void gather_strays(struct rebuild *rebuild, struct tree_walk *walk)
 {
     const struct rebuild_request *request = rebuild->request;
@@ -135,6 +141,7 @@ static void gather_strays(struct rebuild *rebuild, struct tree_walk *walk)
         struct format_node node;
         uint64_t block = strays->leaves[i].block;
         if (strays->leaves[i].owner != request->number ||
+            !block_set_has(&request->check->adopted_leaves, block) ||
             block_reader_read_verified(request->check->reader, BLOCK_TYPE_TREE_NODE, block,
                                        request->number, &disk) < 0 ||
             format_node_open(&node, disk.area, sizeof(disk.area), NULL) < 0)
@@ -228,6 +235,7 @@ static void collect(struct rebuild *rebuild)
     struct tree_walk walk;
     check->problems.is_off = true; // the check has named all of it
     walk_tree(rebuild, &walk, see_item);
+    rebuild->is_damaged = walk.is_damaged;
     rebuild->is_changed |= walk.is_damaged;
     if (walk.is_damaged)
         keep_what_is_found(rebuild, &walk);
@@ -332,6 +340,20 @@ static int mend_map(struct rebuild *rebuild)
     return result < 0 ? result : 0;
 }
 
+// Before the fields are set. A wrong count in a sound tree is no loss.
+static void note_losses(const struct rebuild *rebuild)
+{
+    struct check *check = rebuild->request->check;
+    const struct format_inode *old = &rebuild->judge->inode;
+    if (S_ISDIR(old->mode) && rebuild->is_damaged && rebuild->met_entry_count < old->size)
+        losses_add(check, LOSS_NAMES, old->number);
+    if (rebuild->xattr_count < (rebuild->is_damaged ? old->xattr_count : rebuild->met_xattr_count))
+        losses_add(check, LOSS_ATTRIBUTES, old->number);
+    if (rebuild->inline_bytes < rebuild->met_inline_bytes ||
+        (S_ISLNK(old->mode) && rebuild->inline_bytes < old->size))
+        losses_add_range(check, old->number, 0, 1);
+}
+
 static int write_inode(struct rebuild *rebuild)
 {
     struct check *check = rebuild->request->check;
@@ -342,6 +364,7 @@ static int write_inode(struct rebuild *rebuild)
         .write_node = write_node,
         .context = rebuild,
     };
+    note_losses(rebuild);
     disk->size = le64_make(size_that_fits(rebuild));
     fit_link(rebuild);
     int result = tree_build_run(&build, &rebuild->items);

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "fs/check/check.h"
+#include "fsck/repair/losses.h"
 #include "fsck/repair/tree_build.h"
 
 void rebuild_entries_deinit(struct rebuild_entries *entries)
@@ -70,9 +71,14 @@ void rebuild_entries_take(struct rebuild_entries *entries, const struct format_i
 {
     struct format_dirent dirent;
     struct inode_record *record = NULL;
-    if (format_dirent_decode(item, &dirent, NULL) == 0)
+    bool is_valid = format_dirent_decode(item, &dirent, NULL) == 0;
+    if (is_valid)
         record = target_of(entries, &dirent);
     if (record == NULL) {
+        if (is_valid)
+            losses_add_entry(entries->check, entries->directory, dirent.name, dirent.name_length);
+        else
+            losses_add(entries->check, LOSS_NAMES, entries->directory);
         entries->is_changed = true;
         return;
     }
@@ -163,6 +169,7 @@ void rebuild_entries_give(struct rebuild_entries *entries, struct tree_build_ite
         if (i == 0 || entry->hash != entry[-1].hash)
             minor = 0;
         if (name_was_there(entries, i) || minor > UINT8_MAX) {
+            losses_add(entries->check, LOSS_NAMES, entries->directory);
             entries->is_changed = true;
             continue;
         }

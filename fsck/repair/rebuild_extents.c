@@ -1,9 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fsck/repair/rebuild_extents.h"
 
+#include <string.h>
+
 #include "fs/check/check.h"
 #include "fs/check/passes/inode_items.h"
 #include "fs/format/format_map.h"
+#include "fsck/repair/losses.h"
+
+static void note_loss(const struct rebuild_extents *kept, const struct format_extent *extent,
+                      uint64_t skip, uint64_t end)
+{
+    if ((extent->flags & EXTENT_UNWRITTEN) == 0)
+        losses_add_range(kept->request->check, kept->request->number, extent->file_block + skip,
+                         extent->file_block + end);
+}
+
+// Its length may be what is wrong with it.
+static void note_invalid(const struct rebuild_extents *kept, const struct format_item *item)
+{
+    struct extent_disk disk = {};
+    if (item->length == sizeof(disk))
+        memcpy(&disk, item->value, sizeof(disk));
+    uint32_t count = le32_get(disk.block_count);
+    if (item->key.major < FORMAT_FILE_SPARE_BLOCK)
+        losses_add_range(kept->request->check, kept->request->number, item->key.major,
+                         count > 0 ? item->key.major + count : UINT64_MAX);
+}
 
 static bool take_once(const struct rebuild_forbidden *forbidden, uint64_t block)
 {
@@ -49,6 +72,7 @@ static void keep_allowed(struct rebuild_extents *kept, const struct format_exten
             continue;
         if (start < i)
             keep_piece(kept, extent, start, i - start);
+        note_loss(kept, extent, i, i + 1);
         start = i + 1;
         kept->is_changed = true;
     }
@@ -79,10 +103,12 @@ void rebuild_extents_take(struct rebuild_extents *kept, const struct format_item
     struct format_extent extent;
     uint32_t cut_count;
     if (inode_items_decode_extent(request->check, item, &extent, &cut_count, NULL) < 0) {
+        note_invalid(kept, item);
         kept->is_changed = true;
         return;
     }
     kept->is_changed |= cut_count > 0;
+    note_loss(kept, &extent, extent.block_count, (uint64_t)extent.block_count + cut_count);
     if ((extent.flags & EXTENT_UNWRITTEN) == 0)
         extent.flags |= kept->marks != 0 ? EXTENT_SHARED : 0;
     else if (format_map_hides_unwritten(kept->marks, extent.file_block, kept->released_end))
@@ -90,6 +116,7 @@ void rebuild_extents_take(struct rebuild_extents *kept, const struct format_item
     uint32_t skip = blocks_before(&extent, kept->end);
     uint32_t end =
         request->has_end ? blocks_before(&extent, request->file_block_end) : extent.block_count;
+    note_loss(kept, &extent, 0, skip);
     if (skip > 0 || end < extent.block_count)
         kept->is_changed = true;
     if (skip >= end)

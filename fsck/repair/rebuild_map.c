@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "fs/check/check.h"
 #include "fs/check/map_node.h"
+#include "fsck/repair/losses.h"
 #include "fsck/repair/rebuild_extents.h"
 
 struct mending {
@@ -69,8 +70,10 @@ static bool mend_child(struct mending *mending, struct map_place place,
     struct format_node node;
     struct tree_build_items own = {.count = 0};
     uint64_t marks = place.marks, contested = mending->extents.contested_count;
-    if (!read_node(mending, &place, disk, &node))
+    if (!read_node(mending, &place, disk, &node)) {
+        losses_add_range(mending->request->check, mending->request->number, place.low, place.end);
         return true;
+    }
     bool is_changed = mend_node(mending, &place, &node, &own) || needs_higher_key;
     if (node.level == 0 && own.count > 0)
         mending->key_end = own.items[own.count - 1].key.major + 1;

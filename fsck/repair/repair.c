@@ -12,7 +12,7 @@
 
 void repair_write(struct check *check, uint64_t block, void *bytes)
 {
-    CHECK(!check->options->no_changes);
+    CHECK(!check->options->no_changes || check->is_dry_run);
     format_block_seal(bytes, lamport_tick(&check->clock));
     change_log_add(&check->changes, block, bytes);
 }

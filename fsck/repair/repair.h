@@ -41,8 +41,9 @@ void repair_make_root(struct check *check);
 int repair_volume_blocks(struct check *check);
 int repair_inode_fields(struct check *check);
 int repair_trees(struct check *check);
-// Restores lost inner nodes of map trees. True if it has: the trees must then be checked again.
-bool repair_map_nodes(struct check *check);
+// Reconnects what was below lost nodes of inodes' trees, once in a repair. 1: nodes of map trees
+// were written, and the trees must be checked again; 0; or -ENOSPC.
+int repair_reconnect(struct check *check);
 int repair_shared(struct check *check);
 int repair_names(struct check *check);
 int repair_links(struct check *check);

@@ -8,11 +8,13 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/memory.h"
 #include "fs/check/block_reader.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/inode_map.h"
 #include "fs/check/tree_walk.h"
 #include "fs/format/format_fields.h"
+#include "fsck/repair/losses.h"
 #include "fsck/repair/repair.h"
 
 // --- what the items say ----------------------------------------------------------------------
@@ -188,6 +190,10 @@ static void fix_fields(struct check *check, const struct inode_record *record,
     fix_time(&disk->changed);
     fix_time(&disk->created);
     fix_links(check, disk, mode);
+    if (!survey.has_map && survey.end == 0 &&
+        !memory_is_zero(disk->map_root, sizeof(disk->map_root)) && S_ISREG(mode) &&
+        survey.inline_bytes == 0)
+        losses_add_range(check, record->number, 0, UINT64_MAX);
     fix_map(disk, survey.has_map && S_ISREG(mode));
     clear_reserved(disk);
 }
@@ -253,8 +259,10 @@ void repair_make_root(struct check *check)
 int repair_inode_fields(struct check *check)
 {
     int result = 0;
-    if (check->problems.counts[PROBLEM_ROOT] > 0)
+    if (check->problems.counts[PROBLEM_ROOT] > 0) {
+        losses_add(check, LOSS_NAMES, check->geometry.root_inode);
         repair_make_root(check);
+    }
     for (size_t i = 0; i < check->inodes.count && result == 0; i++) {
         if (check->inodes.records[i].seen & INODE_SEEN_BAD_FIELDS)
             result = repair_fields(check, &check->inodes.records[i]);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Inodes whose items are damaged, and directories that hold entries which cannot stay.
 #include "fs/check/check.h"
+#include "fsck/repair/losses.h"
 #include "fsck/repair/rebuild.h"
 #include "fsck/repair/repair.h"
 
@@ -23,11 +24,13 @@ int repair_trees(struct check *check)
 {
     bool is_suspect = entries_are_suspect(check);
     const struct inode_record *root = inode_table_find(&check->inodes, check->geometry.root_inode);
-    int result = 0;
-    if (repair_map_nodes(check))
-        return 0;
-    if (!(root->seen & INODE_SEEN_VALID))
+    int result = repair_reconnect(check);
+    if (result != 0)
+        return result < 0 ? result : 0;
+    if (!(root->seen & INODE_SEEN_VALID)) {
+        losses_add(check, LOSS_NAMES, root->number);
         repair_make_root(check);
+    }
     for (size_t i = 0; i < check->inodes.count && result == 0; i++) {
         const struct inode_record *record = &check->inodes.records[i];
         struct rebuild_request request = {.check = check, .number = record->number};

@@ -14,3 +14,8 @@ tests/repair-cuts_LIBRARIES := fsck fs dlm journal base
 TEST_PROGRAMS += tests/lunfs-beat
 tests/lunfs-beat_SOURCES   := tests/wreck/beat.c
 tests/lunfs-beat_LIBRARIES := fs/probe fs/format base
+
+TEST_PROGRAMS += tests/salvage-sim
+tests/salvage-sim_SOURCES   := $(wildcard tests/wreck/salvage/*.c) $(SEEDS_SOURCES) $(MAPS_SIM_SOURCES)
+tests/salvage-sim_LIBRARIES := $(RING2_SIM_LIBRARIES)
+tests/salvage-sim_LDLIBS    := -lz

@@ -106,6 +106,7 @@ bool inode_items_follow(struct inode_items *items, uint64_t block,
                         const struct format_extent *extent, uint64_t *end)
 {
     bool follows = extent->file_block >= *end;
+    lost_nodes_pass(&items->check->lost_nodes, items->number, extent->file_block);
     if (!follows)
         problem_report(&items->check->problems, PROBLEM_EXTENT_OVERLAP, block,
                        "inode %llu, file block %llu", (ull)items->number, (ull)extent->file_block);

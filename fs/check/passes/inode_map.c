@@ -17,7 +17,7 @@ struct map_walk {
     struct inode_items *items;
     uint64_t extents_end; // of the last visible extent
     uint64_t fault_count;
-    bool is_damaged;
+    bool is_damaged, is_debt;
 };
 
 struct visit {
@@ -25,6 +25,8 @@ struct visit {
     struct format_node node;
     bool is_first; // what the node owns is not in the space yet
     struct subtree found;
+    uint64_t writer;          // the owner in its header
+    uint64_t private_version; // when the last private block on the way was written, at most
 };
 
 void inode_map_report_debt(struct check *check, uint64_t inode, uint64_t block, const char *reason)
@@ -104,17 +106,28 @@ static void add_pointer(const struct map_walk *walk, const struct map_place *pla
               place->marks != 0 ? SPACE_SHARED_TREE : SPACE_TREE, walk->items->number);
 }
 
-static void note_lost(struct check *check, uint64_t inode, const struct map_place *place)
+static void note_version(struct check *check, const void *block)
 {
     struct lost_nodes *lost = &check->lost_nodes;
-    if (place->level <= 0 || check->space.is_off || check->online != NULL)
-        return;
-    lost->all = memory_resize(lost->all, lost->count + 1, sizeof(*lost->all));
-    lost->all[lost->count++] = (struct lost_node){inode, *place};
+    lost->newest_version = MAX(lost->newest_version, format_block_version(block));
 }
 
-static struct subtree read_subtree(struct map_walk *walk, const struct map_place *place,
-                                   bool is_new_pointer)
+static void note_lost(const struct map_walk *walk, const struct visit *parent,
+                      const struct map_place *place)
+{
+    lost_nodes_add(walk->check,
+                   &(struct lost_node){
+                       .inode = walk->items->number,
+                       .place = *place,
+                       .tree = walk->is_debt ? LOST_IN_DEBT : LOST_IN_MAP,
+                       .is_new_pointer = parent->is_first,
+                       .parent_writer = parent->writer,
+                       .shared_version = place->marks != 0 ? parent->private_version : 0,
+                   });
+}
+
+static struct subtree read_subtree(struct map_walk *walk, const struct visit *parent,
+                                   const struct map_place *place)
 {
     struct check *check = walk->check;
     CLEANUP_FREE struct tree_block_disk *disk = memory_new(sizeof(*disk));
@@ -123,12 +136,16 @@ static struct subtree read_subtree(struct map_walk *walk, const struct map_place
     const char *reason = map_node_read(check, walk->items->number, place, disk, &visit.node);
     if (reason != NULL) {
         damage(walk, place->block, reason);
-        note_lost(check, walk->items->number, place);
+        note_lost(walk, parent, place);
         return (struct subtree){.written_first = UINT64_MAX};
     }
     visit.is_first = place->marks == 0 ||
                      (!check->space.is_off && block_set_add(&check->shared_nodes, place->block));
-    if (is_new_pointer || visit.is_first)
+    note_version(check, disk);
+    visit.writer = le64_get(disk->header.owner);
+    visit.private_version =
+        place->marks == 0 ? format_block_version(disk) : parent->private_version;
+    if (parent->is_first || visit.is_first)
         add_pointer(walk, place);
     visit_node(walk, &visit);
     visit.found.block_count++;
@@ -137,14 +154,15 @@ static struct subtree read_subtree(struct map_walk *walk, const struct map_place
     return visit.found;
 }
 
-static struct subtree take_subtree(struct map_walk *walk, const struct map_place *place,
-                                   bool is_new_pointer)
+static struct subtree take_subtree(struct map_walk *walk, const struct visit *parent,
+                                   const struct map_place *place)
 {
     const struct subtree *known = map_place_find_known(walk->check, place, walk->extents_end);
     if (known == NULL)
-        return read_subtree(walk, place, is_new_pointer);
-    if (is_new_pointer)
+        return read_subtree(walk, parent, place);
+    if (parent->is_first)
         add_pointer(walk, place);
+    lost_nodes_pass(&walk->check->lost_nodes, walk->items->number, known->written_first);
     walk->extents_end = MAX(walk->extents_end, known->written_end);
     return *known;
 }
@@ -169,7 +187,7 @@ static void take_child(struct map_walk *walk, struct visit *visit, unsigned inde
         walk->fault_count++;
         inode_map_report_mark(walk->check, walk->items->number, place.block);
     }
-    struct subtree child = take_subtree(walk, &place, visit->is_first), *sum = &visit->found;
+    struct subtree child = take_subtree(walk, visit, &place), *sum = &visit->found;
     sum->key_end = MAX(sum->key_end, child.key_end);
     sum->written_first = MIN(sum->written_first, child.written_first);
     sum->written_end = MAX(sum->written_end, child.written_end);
@@ -189,15 +207,29 @@ static void visit_node(struct map_walk *walk, struct visit *visit)
     }
 }
 
+// The blocks of a commit get their versions one by one, so a leaf that was changed just before a
+// clone may be newer than the inode. A snapshot has become immutable in a later commit.
+static uint64_t version_after_clone(const struct inode_items *items, const struct inode_disk *disk)
+{
+    bool is_later = (items->inode.flags & INODE_FLAG_IMMUTABLE) != 0;
+    return format_block_version(disk) + (is_later ? 0 : items->check->geometry.journal_block_count);
+}
+
 bool inode_map_walk(struct inode_items *items, const struct inode_disk *disk)
 {
     struct map_walk walk = {.check = items->check, .items = items};
-    struct visit root = {.place = map_place_top(items->number, 0), .is_first = true};
+    struct visit root = {.place = map_place_top(items->number, 0),
+                         .is_first = true,
+                         .writer = items->number,
+                         .private_version = version_after_clone(items, disk)};
     const char *reason = NULL;
-    if (format_node_open(&root.node, disk->map_root, sizeof(disk->map_root), &reason) < 0)
+    note_version(items->check, disk);
+    if (format_node_open(&root.node, disk->map_root, sizeof(disk->map_root), &reason) < 0) {
         damage(&walk, items->number, reason);
-    else
+        note_lost(&walk, &root, &root.place);
+    } else {
         visit_node(&walk, &root);
+    }
     items->map_blocks += root.found.block_count;
     items->has_map_extents = walk.extents_end > 0;
     if (items->inode.flags & INODE_FLAG_MAP_DYING) {
@@ -246,7 +278,8 @@ static const char *subtract_unpaid(struct inode_items *items, const struct map_p
 
 void inode_map_take_debt(struct inode_items *items, uint64_t block, const struct format_item *item)
 {
-    struct map_walk walk = {.check = items->check, .items = items};
+    struct map_walk walk = {.check = items->check, .items = items, .is_debt = true};
+    const struct visit holder = {.is_first = true, .writer = items->number};
     struct format_debt debt;
     const char *reason = NULL;
     if (check_probe(items->check) != NULL &&
@@ -256,7 +289,9 @@ void inode_map_take_debt(struct inode_items *items, uint64_t block, const struct
         struct map_place place = map_place_top(debt.node, MAP_CHILD_MARKS);
         reason = subtract_unpaid(items, &place, debt.paid_blocks);
         if (reason == NULL)
-            take_subtree(&walk, &place, true);
+            take_subtree(&walk, &holder, &place);
+        else
+            note_lost(&walk, &holder, &place);
     }
     if (reason != NULL)
         inode_map_report_debt(items->check, items->number, block, reason);

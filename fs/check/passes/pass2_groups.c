@@ -60,7 +60,38 @@ struct free_walk {
     uint64_t references_end;
     uint64_t found;
     bool may_borrow; // the tree that is being walked
+    bool is_in_gap;  // free extents may be missing behind the last one
 };
+
+static void add_unknown(struct check *check, uint64_t first, uint64_t end)
+{
+    struct unknown_space *unknown = &check->unknown_space;
+    if (check->online != NULL || first >= end)
+        return;
+    unknown->ranges = memory_resize(unknown->ranges, unknown->count + 1, sizeof(*unknown->ranges));
+    unknown->ranges[unknown->count++] = (struct unknown_range){first, end};
+}
+
+static uint64_t group_end(const struct check *check, uint32_t ag)
+{
+    return geometry_ag_first_block(&check->geometry, ag) +
+           geometry_ag_block_count(&check->geometry, ag);
+}
+
+// A missing extent may reach beyond the keys of its node, so a gap ends only at a known one.
+static void end_gap(struct check *check, struct free_walk *walk, uint64_t end)
+{
+    uint64_t first = geometry_ag_first_block(&check->geometry, walk->ag);
+    if (walk->is_in_gap)
+        add_unknown(check, walk->end_of_last != 0 ? walk->end_of_last : first, end);
+    walk->is_in_gap = false;
+}
+
+static void begin_gap(struct tree_walk *walk, uint64_t, int, const struct format_key *,
+                      const struct format_key *)
+{
+    ((struct free_walk *)walk->context)->is_in_gap = true;
+}
 
 static bool is_in_group(const struct check *check, uint64_t block, uint32_t wanted)
 {
@@ -115,11 +146,12 @@ static bool take_free_item(struct tree_walk *walk, uint64_t block, const struct 
     if (reason == NULL)
         reason = free_extent_broken(check, free_walk, first, count);
     if (reason != NULL) {
-        walk->is_damaged = true;
+        walk->is_damaged = free_walk->is_in_gap = true;
         problem_report(&check->problems, PROBLEM_FREE_EXTENT, block,
                        "group %u, free extent at %llu: %s", free_walk->ag, (ull)first, reason);
         return true;
     }
+    end_gap(check, free_walk, first);
     space_add(&check->space, first, count, SPACE_FREE, free_walk->ag);
     free_walk->end_of_last = first + count;
     free_walk->found += count;
@@ -189,6 +221,7 @@ static void walk_trees(struct check *check, const struct ag_header_disk *disk, u
         .problem = PROBLEM_FREE_TREE,
         .node = take_node,
         .item = take_free_item,
+        .lost = begin_gap,
         .context = context,
     };
     struct tree_walk references = reference_walk(check, disk, ag);
@@ -202,6 +235,8 @@ static void walk_trees(struct check *check, const struct ag_header_disk *disk, u
     check->space.groups[ag].has_all_references = true;
     context->may_borrow = false;
     tree_walk_run(&free_tree);
+    end_gap(check, context, group_end(check, ag));
+    check->space.groups[ag].has_lost_references = references.is_damaged;
     check->space.groups[ag].is_unreadable = free_tree.is_damaged;
     check->space.groups[ag].needs_rebuild = free_tree.is_damaged || references.is_damaged;
 }
@@ -234,6 +269,12 @@ static void compare_free_count(struct check *check, uint32_t ag)
                    (ull)group->free_found);
 }
 
+static void give_up_group(struct check *check, uint32_t ag)
+{
+    check->space.groups[ag].has_lost_references = true;
+    add_unknown(check, geometry_ag_first_block(&check->geometry, ag), group_end(check, ag));
+}
+
 void pass2_group(struct check *check, uint32_t ag)
 {
     CLEANUP_FREE struct ag_header_disk *disk = malloc(sizeof(*disk));
@@ -246,10 +287,12 @@ void pass2_group(struct check *check, uint32_t ag)
     if (result < 0) {
         problem_report(&check->problems, PROBLEM_AG_HEADER, block, "%s (group %u)",
                        error_text(result), ag);
+        give_up_group(check, ag);
         return;
     }
     if (format_ag_decode(disk, &check->geometry, ag, &header, &reason) < 0) {
         problem_report(&check->problems, PROBLEM_AG_FIELDS, block, "%s (group %u)", reason, ag);
+        give_up_group(check, ag);
         return;
     }
     struct free_walk context = {.ag = ag};

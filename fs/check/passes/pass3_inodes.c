@@ -5,6 +5,7 @@
 // nothing points to is found by its space: what is neither used nor free is read in search of it.
 #include <dirent.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/check.h"
@@ -17,7 +18,6 @@
 #include "fs/check/passes/directory_entries.h"
 #include "fs/check/passes/inode_items.h"
 #include "fs/check/passes/inode_map.h"
-#include "fs/check/passes/inode_path.h"
 #include "fs/check/passes/passes.h"
 #include "fs/check/tree_walk.h"
 #include "fs/format/format_map.h"
@@ -88,11 +88,36 @@ static void take_fields(struct check *check, struct inode_record *record,
         check->file_count++;
 }
 
-static void tell_path(struct check *check, uint64_t number)
+static void note_lost(struct tree_walk *walk, uint64_t block, int level,
+                      const struct format_key *low, const struct format_key *high)
 {
-    TEXT(path, 1024);
-    inode_path_to_text(check, number, &path);
-    check_tell(check, "inode %llu with the damaged tree is %s", (ull)number, path.bytes);
+    struct map_place place = {
+        .block = block,
+        .level = level,
+        .low = low != NULL ? map_key_position(*low) : 0,
+        .end = high != NULL ? map_key_position(*high) : UINT64_MAX,
+    };
+    lost_nodes_add(walk->check, &(struct lost_node){.inode = walk->owner,
+                                                    .place = place,
+                                                    .tree = LOST_IN_OWN_TREE,
+                                                    .is_new_pointer = true,
+                                                    .parent_writer = walk->owner});
+}
+
+// For the inode's lost nodes, which are those from `first` on.
+static void note_missing(const struct inode_items *items, size_t first)
+{
+    const struct format_inode *inode = &items->inode;
+    struct lost_nodes *lost = &items->check->lost_nodes;
+    uint64_t unwritten =
+        inode->unwritten_blocks - MIN(inode->unwritten_blocks, items->unwritten_blocks);
+    uint64_t found = items->node_count + items->extent_blocks + items->map_blocks + unwritten;
+    bool is_known = found <= inode->block_count && !(inode->flags & INODE_FLAG_MAP_DYING);
+    for (size_t i = first; i < lost->count; i++) {
+        lost->all[i].missing_blocks = is_known ? inode->block_count - found : UINT64_MAX;
+        lost->all[i].missing_unwritten = is_known ? unwritten : 0;
+        lost->all[i].misses_unwritten = inode->counted_end < FORMAT_FILE_SPARE_BLOCK;
+    }
 }
 
 static void walk_tree(struct check *check, const struct inode_disk *disk,
@@ -109,15 +134,16 @@ static void walk_tree(struct check *check, const struct inode_disk *disk,
         .problem = PROBLEM_TREE_NODE,
         .node = inode_items_node,
         .item = inode_items_item,
+        .lost = note_lost,
         .context = items,
     };
     uint64_t before = problem_count(&check->problems);
+    size_t lost_before = check->lost_nodes.count;
     tree_walk_run(&walk);
     bool is_map_whole = !(inode->flags & INODE_FLAG_MAP_TREE) || inode_map_walk(items, disk);
     if (!walk.is_damaged && is_map_whole)
         inode_items_end(items);
-    else if (check->options->may_shrink && !check->problems.is_silent)
-        tell_path(check, inode->number);
+    note_missing(items, lost_before);
     if (problem_count(&check->problems) > before) // names apart, but then nothing is written anew
         inode_table_find(&check->inodes, inode->number)->seen |= INODE_SEEN_BAD_TREE;
 }
@@ -297,7 +323,7 @@ static void take_lost_inode(struct check *check, uint64_t block)
     record->seen |= INODE_SEEN_FOUND;
 }
 
-// Of a tree that has lost its way to it: what it holds can be put back (fsck/repair/rebuild.c).
+// Of a tree that has lost its way to it: what it holds can be put back (fsck/repair/reconnect.c).
 static void take_stray_node(struct check *check, uint64_t block, uint64_t owner)
 {
     struct tree_block_disk disk;
@@ -306,7 +332,7 @@ static void take_stray_node(struct check *check, uint64_t block, uint64_t owner)
     if (block_reader_read_verified(check->reader, BLOCK_TYPE_TREE_NODE, block, owner, &disk) < 0 ||
         format_node_open(&node, disk.area, sizeof(disk.area), NULL) < 0)
         return;
-    block_numbers_add(&check->parentless, block);
+    block_numbers_add(&check->unclaimed_nodes, block);
     if (node.level > 0)
         return;
     if (strays->count == strays->capacity) {
@@ -316,9 +342,18 @@ static void take_stray_node(struct check *check, uint64_t block, uint64_t owner)
     strays->leaves[strays->count++] = (struct stray_leaf){.owner = owner, .block = block};
 }
 
-// A leaf from a group whose free space is not known may have been freed long ago: what it maps may
-// be another file's by now.
-static void search_block(struct check *check, uint64_t block, bool leaves_count)
+// The end of the unknown space that has the block; 0 if the block is known to be in use.
+static uint64_t unknown_end(const struct unknown_space *unknown, uint64_t block)
+{
+    for (size_t i = 0; i < unknown->count && unknown->ranges[i].first <= block; i++) {
+        if (block < unknown->ranges[i].end)
+            return unknown->ranges[i].end;
+    }
+    return 0;
+}
+
+// A node in unknown space may have been freed long ago: what it maps may be another file's by now.
+static void search_block(struct check *check, uint64_t block, bool is_in_use)
 {
     struct block_header_disk *header;
     uint8_t bytes[BLOCK_BYTES] __attribute__((aligned(8)));
@@ -327,7 +362,7 @@ static void search_block(struct check *check, uint64_t block, bool leaves_count)
     header = (struct block_header_disk *)bytes;
     if (le16_get(header->type) == BLOCK_TYPE_INODE)
         take_lost_inode(check, block);
-    else if (le16_get(header->type) == BLOCK_TYPE_TREE_NODE && leaves_count)
+    else if (le16_get(header->type) == BLOCK_TYPE_TREE_NODE && is_in_use)
         take_stray_node(check, block, le64_get(header->owner));
 }
 
@@ -336,9 +371,8 @@ static bool is_claimed(const struct space_run *run)
     return space_run_use(run) != SPACE_DEBT;
 }
 
-// Blocks that are neither used nor free. In a group whose free space is not known these are all
-// that are not used: they are looked at if a directory has lost names, since they are many, and a
-// deleted inode may stand there.
+// Blocks that are neither used nor free. Unknown space is looked at only if a directory has lost
+// names, since it is large, and a deleted inode may stand there.
 static int search_group(struct check *check, uint32_t ag, uint64_t *left)
 {
     struct space_gaps gaps;
@@ -349,7 +383,11 @@ static int search_group(struct check *check, uint32_t ag, uint64_t *left)
     for (uint32_t i = 0; i < gaps.count && result == 0; i++) {
         uint64_t block = first + gaps.gaps[i].start, end = block + gaps.gaps[i].count;
         for (; block < end && *left != 0 && result == 0; block++, --*left) {
-            search_block(check, block, !check->space.groups[ag].is_unreadable);
+            uint64_t known_from = unknown_end(&check->unknown_space, block);
+            if (known_from == 0 || check->has_lost_names)
+                search_block(check, block, known_from == 0);
+            else
+                block = known_from - 1;
             result = *left % CANCEL_TURNS == 0 ? check_cancelled(check) : 0;
         }
     }
@@ -359,7 +397,8 @@ static int search_group(struct check *check, uint32_t ag, uint64_t *left)
 
 static int search_lost_inodes(struct check *check)
 {
-    uint64_t left = check_may_repair(check) ? UINT64_MAX : SEARCHED_BLOCKS_MAX;
+    uint64_t left =
+        check_may_repair(check) || check->plans_repair ? UINT64_MAX : SEARCHED_BLOCKS_MAX;
     int result = 0;
     if (check->problems.counts[PROBLEM_INODE_BLOCK] > 0 ||
         check->problems.counts[PROBLEM_INODE_FIELDS] > 0 ||
@@ -367,8 +406,7 @@ static int search_lost_inodes(struct check *check)
         check->has_lost_names = true;
     for (uint32_t ag = 0; ag < check->geometry.ag_count && result == 0; ag++) {
         const struct space_group *group = &check->space.groups[ag];
-        if (group->is_initialised && !group->is_tallied &&
-            (!group->is_unreadable || check->has_lost_names))
+        if (group->is_initialised && !group->is_tallied)
             result = search_group(check, ag, &left);
     }
     return result;

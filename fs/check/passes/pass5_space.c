@@ -153,17 +153,6 @@ static void check_debts(const struct sweep *sweep, const struct space_group *gro
     }
 }
 
-static void note_parentless(const struct sweep *sweep, const struct reference_difference *found)
-{
-    struct check *check = sweep->check;
-    if (check->lost_nodes.count == 0 || found->owners[0] < found->owners[1])
-        return;
-    for (uint64_t i = found->start; i < found->end; i++) {
-        if (block_set_has(&check->shared_nodes, sweep->first_block + i))
-            block_numbers_add(&check->parentless, sweep->first_block + i);
-    }
-}
-
 static void report_owners(struct check *check, uint64_t block, const char *detail)
 {
     problem_report(&check->problems, PROBLEM_REFERENCE_COUNT, block, "%s", detail);
@@ -180,7 +169,6 @@ static void compare_references(struct sweep *sweep, struct space_group *group)
          !group->is_unreadable && reference_runs_differ(&group->references, &files, from, &found);
          from = found.end) {
         group->needs_rebuild = true;
-        note_parentless(sweep, &found);
         TEXT(detail, 128);
         text_add(&detail, "%llu block%s: recorded %llu, counted %llu",
                  (ull)(found.end - found.start), plural_s(found.end - found.start),

@@ -23,8 +23,10 @@ static void forget_gathered(struct check *check)
     subtree_cache_deinit(&check->subtrees);
     free(check->lost_nodes.all);
     check->lost_nodes = (struct lost_nodes){.count = 0};
-    free(check->parentless.numbers);
-    check->parentless = (struct block_numbers){.count = 0};
+    free(check->unclaimed_nodes.numbers);
+    check->unclaimed_nodes = (struct block_numbers){.count = 0};
+    free(check->unknown_space.ranges);
+    check->unknown_space = (struct unknown_space){.count = 0};
     check->has_map_trees = false;
     free(check->groups);
     free(check->strays.leaves);
@@ -96,6 +98,7 @@ void check_deinit(struct check *check)
     check_forget_round(check);
     free(check->detailed_groups.numbers);
     lun_tables_deinit(&check->lun_tables);
+    block_set_deinit(&check->adopted_leaves);
     change_log_deinit(&check->changes);
 }
 

@@ -1,0 +1,703 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fsck/repair/parentage.h"
+
+#include <dirent.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+
+enum relation : uint8_t { NOT_BELOW, MAYBE_BELOW, IS_CHILD, IS_DEEPER };
+
+enum { COUNTLESS = 1 << 30 };
+
+// What may have had a way to a loose node. The last one stands for all files that are unknown.
+struct holder {
+    const struct loose_node *node;
+    const struct lost_node **entries; // the pointers to it
+    size_t entry_count;
+    uint64_t copies;          // of the last one, how many files there may be; otherwise 1
+    enum relation *relations; // to each loose node
+    size_t *children;         // with IS_CHILD, by key
+    size_t child_count;
+};
+
+struct puzzle {
+    struct check *check;
+    const struct loose_nodes *nodes;
+    struct holder *holders;
+    size_t holder_count;
+    struct holder *unknown;   // the last one
+    uint64_t *unknown_counts; // for each loose node, how many unknown files may have it
+    // The writer, if the node is from the life of the file that has this number now. Otherwise 0.
+    uint64_t *living_writers;
+    uint64_t destroyed_blocks; // UINT64_MAX: unknown
+    struct block_set lenders;  // writers with nodes in files that are not known to be related
+    bool has_new_lender;
+};
+
+uint64_t parentage_weight(const struct lost_node *lost, const struct loose_node *node)
+{
+    return 1 + node->written_blocks + (lost->tree == LOST_IN_OWN_TREE ? node->unwritten_blocks : 0);
+}
+
+// --- the holders ---------------------------------------------------------------------------------
+
+static void add_holder(struct puzzle *puzzle, const struct loose_node *node, uint64_t copies)
+{
+    const struct lost_nodes *lost = &puzzle->check->lost_nodes;
+    struct holder holder = {
+        .node = node,
+        .entries = memory_new((lost->count + 1) * sizeof(*holder.entries)),
+        .copies = copies,
+        .relations = memory_new(puzzle->nodes->count + 1),
+    };
+    for (size_t i = 0; i < lost->count && node != NULL; i++) {
+        if (lost->all[i].place.block == node->block)
+            holder.entries[holder.entry_count++] = &lost->all[i];
+    }
+    puzzle->holders = memory_resize(puzzle->holders, puzzle->holder_count + 1, sizeof(holder));
+    puzzle->holders[puzzle->holder_count++] = holder;
+}
+
+// Whether an earlier repair has ended early, and had changed a map by then. What it wrote is newer
+// than all that the nodes have written.
+static bool was_interrupted(const struct check *check)
+{
+    uint64_t mounted = 1;
+    for (uint32_t slot = 0; slot < check->geometry.slot_count; slot++)
+        mounted = MAX(mounted, check->heartbeats[slot].lamport);
+    return (check->geometry.state & SUPERBLOCK_STATE_NEEDS_FSCK) != 0 &&
+           check->lost_nodes.newest_version > mounted;
+}
+
+// A destroyed inode is one such file. Lost names, lists and debts may stand for any number.
+static uint64_t count_unknown_files(const struct check *check)
+{
+    const uint64_t *found = check->found.counts;
+    uint64_t count = 0;
+    if (was_interrupted(check) || found[PROBLEM_ORPHAN_TREE] + found[PROBLEM_ORPHAN_ITEM] +
+                                          found[PROBLEM_SLOT_STATE] + found[PROBLEM_JOURNAL] +
+                                          found[PROBLEM_ROOT] + found[PROBLEM_INODE_FIELDS] +
+                                          found[PROBLEM_DIRENT] + found[PROBLEM_DIRENT_TARGET] >
+                                      0)
+        return COUNTLESS;
+    for (size_t i = 0; i < check->lost_nodes.count; i++) {
+        const struct lost_node *lost = &check->lost_nodes.all[i];
+        uint16_t seen = inode_table_find(&check->inodes, lost->inode)->seen;
+        if (lost->tree == LOST_IN_OWN_TREE && seen & (INODE_SEEN_DIRECTORY | INODE_SEEN_MAP_TREE))
+            return COUNTLESS;
+    }
+    for (size_t i = 0; i < check->inodes.count; i++) {
+        const struct inode_record *record = &check->inodes.records[i];
+        if (record->seen & INODE_SEEN_VALID)
+            continue;
+        if (record->type == DT_DIR || record->seen & INODE_SEEN_ROOT)
+            return COUNTLESS;
+        count++;
+    }
+    return count;
+}
+
+// An inode's generation is the clock at its creation. One that a repair has drawn says nothing.
+static uint64_t birth_of(struct check *check, uint64_t inode)
+{
+    struct inode_disk disk;
+    const struct inode_record *record = inode_table_find(&check->inodes, inode);
+    if (record == NULL || !(record->seen & INODE_SEEN_VALID) ||
+        block_reader_read_verified(check->reader, BLOCK_TYPE_INODE, inode, inode, &disk) < 0)
+        return UINT64_MAX;
+    return record->generation <= format_block_version(&disk) ? record->generation : 0;
+}
+
+static void find_living_writers(struct puzzle *puzzle)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    uint64_t writer = 0, birth = UINT64_MAX;
+    puzzle->living_writers = memory_new((nodes->count + 1) * sizeof(*puzzle->living_writers));
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (nodes->all[i].writer != writer) {
+            writer = nodes->all[i].writer;
+            birth = birth_of(puzzle->check, writer);
+        }
+        puzzle->living_writers[i] = nodes->all[i].version >= birth ? writer : 0;
+    }
+}
+
+// --- what is possible ----------------------------------------------------------------------------
+
+static bool is_own_tree(const struct holder *holder)
+{
+    return holder->node != NULL && holder->entries[0]->tree == LOST_IN_OWN_TREE;
+}
+
+// Keys that are no extents have the first or the last position.
+static bool fits_own_tree(const struct puzzle *puzzle, const struct holder *holder, size_t index)
+{
+    const struct loose_node *node = &puzzle->nodes->all[index];
+    const struct inode_record *record =
+        inode_table_find(&puzzle->check->inodes, holder->entries[0]->inode);
+    return puzzle->living_writers[index] == record->number && !node->is_reached &&
+           (node->has_other_items || !(record->seen & INODE_SEEN_MAP_TREE)) &&
+           node->key_first >= holder->node->key_first &&
+           node->key_end - node->has_other_items <= holder->node->key_end;
+}
+
+static bool is_of_a_map(const struct puzzle *puzzle, size_t index)
+{
+    uint64_t writer = puzzle->living_writers[index];
+    return writer == 0 ||
+           inode_table_find(&puzzle->check->inodes, writer)->seen & INODE_SEEN_MAP_TREE;
+}
+
+static bool fits(const struct puzzle *puzzle, const struct holder *holder, size_t index)
+{
+    const struct loose_node *node = &puzzle->nodes->all[index], *place = holder->node;
+    if (node->is_rejected || node->way_count == 0 || node == place || holder->copies == 0)
+        return false;
+    if (place == NULL)
+        return true;
+    if (node->level < 0 || (place->level != MAP_LEVEL_ANY && node->level >= place->level))
+        return false;
+    if (node->is_lost)
+        return !is_own_tree(holder) && node->key_first < place->key_end &&
+               place->key_first < node->key_end;
+    if (is_own_tree(holder))
+        return fits_own_tree(puzzle, holder, index);
+    for (size_t i = 0; i < holder->entry_count && node->level == 0; i++) {
+        uint64_t shared_version = holder->entries[i]->shared_version;
+        if (shared_version != 0 && node->version > shared_version)
+            return false;
+    }
+    return !node->has_other_items && is_of_a_map(puzzle, index) &&
+           node->key_first >= place->key_first && node->key_end <= place->key_end;
+}
+
+static bool have_one_name(const struct inode_table *inodes, uint64_t a, uint64_t b)
+{
+    const struct inode_record *x = inode_table_find(inodes, a), *y = inode_table_find(inodes, b);
+    return x->links_found > 0 && y->links_found > 0 && x->linked_hash == y->linked_hash;
+}
+
+// A snapshot's file has the name of its source.
+static bool is_related(const struct puzzle *puzzle, const struct holder *holder, size_t index)
+{
+    const struct inode_table *inodes = &puzzle->check->inodes;
+    uint64_t writer = puzzle->nodes->all[index].writer, living = puzzle->living_writers[index];
+    for (size_t i = 0; i < holder->entry_count; i++) {
+        const struct lost_node *lost = holder->entries[i];
+        if (lost->inode == living || (lost->parent_writer == writer && writer != lost->inode))
+            return true;
+        if (living != 0 && lost->shared_version != 0 && have_one_name(inodes, lost->inode, living))
+            return true;
+    }
+    return false;
+}
+
+// A file keeps its map tree for life, and without one it shares no nodes. So what it has written
+// for its own tree in this life is nobody else's.
+static bool goes_to_own_tree(const struct puzzle *puzzle, size_t index)
+{
+    struct holder *end = puzzle->holders + puzzle->holder_count, *own = puzzle->holders;
+    while (own < end && (!is_own_tree(own) || own->relations[index] == NOT_BELOW))
+        own++;
+    for (struct holder *holder = puzzle->holders; holder < end && own < end; holder++)
+        holder->relations[index] = holder == own ? IS_CHILD : NOT_BELOW;
+    return own < end;
+}
+
+// An unknown file may have had a leaf that it had copied, too, through a debt.
+static uint64_t with_debt(const struct loose_node *leaf, uint64_t file_count)
+{
+    return file_count + (file_count > 0 && leaf->has_lost_copy);
+}
+
+static uint64_t count_relatives(const struct puzzle *puzzle, size_t index)
+{
+    uint64_t count = 0;
+    for (const struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++)
+        count += holder->relations[index] == MAYBE_BELOW && is_related(puzzle, holder, index);
+    return count;
+}
+
+static int compare_by_writer(const void *a, const void *b, void *nodes)
+{
+    size_t i = *(const size_t *)a, k = *(const size_t *)b;
+    const struct loose_node *all = nodes;
+    if (all[i].writer != all[k].writer)
+        return all[i].writer < all[k].writer ? -1 : 1;
+    return i < k ? -1 : i > k;
+}
+
+// How many unknown files it takes to have all versions of each range. `leaves` are those of one
+// writer, by key.
+static uint64_t count_unknown_relatives(const struct puzzle *puzzle, const size_t *leaves,
+                                        size_t count)
+{
+    const struct loose_node *all = puzzle->nodes->all;
+    CLEANUP_FREE size_t *open = memory_new(count * sizeof(*open));
+    uint64_t most = 0;
+    for (size_t i = 0, open_count = 0; i < count; i++) {
+        uint64_t ways = 0, relatives = 0;
+        size_t kept = 0;
+        open[open_count++] = leaves[i];
+        for (size_t k = 0; k < open_count; k++) {
+            if (all[open[k]].key_end <= all[leaves[i]].key_first)
+                continue;
+            ways += all[open[k]].way_count;
+            relatives = MAX(relatives, count_relatives(puzzle, open[k]));
+            open[kept++] = open[k];
+        }
+        open_count = kept;
+        most = MAX(most, ways - MIN(ways, relatives));
+    }
+    return most;
+}
+
+// An interrupted repair may have given a lost node all but these leaves, and left no trace of that.
+static void keep_in_family(struct puzzle *puzzle, const size_t *leaves, size_t count)
+{
+    const struct loose_node *all = puzzle->nodes->all;
+    uint64_t unknown = count_unknown_relatives(puzzle, leaves, count);
+    if (unknown > puzzle->unknown->copies || was_interrupted(puzzle->check) ||
+        block_set_has(&puzzle->lenders, all[leaves[0]].writer % FORMAT_BLOCK_COUNT_MAX))
+        return;
+    for (const size_t *leaf = leaves; leaf < leaves + count; leaf++) {
+        uint64_t relatives = count_relatives(puzzle, *leaf);
+        if (relatives == 0 || relatives + unknown < all[*leaf].way_count + all[*leaf].has_lost_copy)
+            continue;
+        for (struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++) {
+            if (!is_related(puzzle, holder, *leaf))
+                holder->relations[*leaf] = NOT_BELOW;
+        }
+        puzzle->unknown_counts[*leaf] = with_debt(&all[*leaf], unknown);
+    }
+}
+
+// Not if a file must have had the leaves of a writer to which it is not known to be related.
+static bool has_families(const struct puzzle *puzzle, const size_t *leaves, size_t count)
+{
+    for (size_t i = 0; i < count && puzzle->unknown->copies == 0; i++) {
+        if (count_relatives(puzzle, leaves[i]) == 0)
+            return false;
+    }
+    for (const struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++) {
+        bool has_strangers = false, has_relatives = false;
+        for (size_t i = 0; i < count && !has_relatives; i++) {
+            if (holder->relations[leaves[i]] == MAYBE_BELOW)
+                *(is_related(puzzle, holder, leaves[i]) ? &has_relatives : &has_strangers) = true;
+        }
+        if (has_strangers && !has_relatives)
+            return false;
+    }
+    return true;
+}
+
+static void begin(struct puzzle *puzzle)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    CLEANUP_FREE size_t *leaves = memory_new((nodes->count + 1) * sizeof(*leaves));
+    size_t count = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct loose_node *node = &nodes->all[i];
+        for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++)
+            holder->relations[i] = fits(puzzle, holder, i) ? MAYBE_BELOW : NOT_BELOW;
+        puzzle->unknown_counts[i] = with_debt(node, puzzle->unknown->copies);
+        if (!goes_to_own_tree(puzzle, i) && node->level == 0 && !node->is_lost &&
+            !node->is_rejected && !node->has_other_items && node->way_count > 0)
+            leaves[count++] = i;
+    }
+    qsort_r(leaves, count, sizeof(*leaves), compare_by_writer, nodes->all);
+    if (!has_families(puzzle, leaves, count))
+        return;
+    for (size_t first = 0, end; first < count; first = end) {
+        for (end = first;
+             end < count && nodes->all[leaves[end]].writer == nodes->all[leaves[first]].writer;)
+            end++;
+        keep_in_family(puzzle, leaves + first, end - first);
+    }
+}
+
+// --- by its place --------------------------------------------------------------------------------
+
+static int compare_children(const void *a, const void *b, void *nodes)
+{
+    const struct loose_node *all = nodes;
+    uint64_t x = all[*(const size_t *)a].key_first, y = all[*(const size_t *)b].key_first;
+    return x < y ? -1 : x > y;
+}
+
+static void list_children(const struct puzzle *puzzle, struct holder *holder)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    holder->children = memory_resize(holder->children, nodes->count + 1, sizeof(size_t));
+    holder->child_count = 0;
+    for (size_t i = nodes->count; i-- > 0;) {
+        if (holder->relations[i] == IS_CHILD)
+            holder->children[holder->child_count++] = i;
+        for (unsigned k = 0; holder->relations[i] >= IS_CHILD && k < nodes->all[i].child_count; k++)
+            holder->relations[loose_child(nodes, &nodes->all[i], k)] = IS_DEEPER;
+    }
+    holder->children = memory_resize(holder->children, holder->child_count + 1, sizeof(size_t));
+    qsort_r(holder->children, holder->child_count, sizeof(size_t), compare_children, nodes->all);
+}
+
+static bool overlap(const struct loose_node *a, const struct loose_node *b)
+{
+    return a->key_first < b->key_end && b->key_first < a->key_end && !a->has_other_items &&
+           !b->has_other_items;
+}
+
+// A child of a lower level may be the node's own.
+static bool is_displaced(const struct puzzle *puzzle, const struct holder *holder,
+                         const struct loose_node *node)
+{
+    const struct loose_node *all = puzzle->nodes->all;
+    size_t behind = 0;
+    for (size_t end = holder->child_count; behind < end;) {
+        size_t middle = behind + (end - behind) / 2;
+        if (all[holder->children[middle]].key_first < node->key_end)
+            behind = middle + 1;
+        else
+            end = middle;
+    }
+    for (; behind > 0 && overlap(&all[holder->children[behind - 1]], node); behind--) {
+        if (all[holder->children[behind - 1]].level >= node->level)
+            return true;
+    }
+    return false;
+}
+
+static void exclude(const struct puzzle *puzzle, struct holder *holder)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    list_children(puzzle, holder);
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct loose_node *node = &nodes->all[i];
+        if (holder->relations[i] != MAYBE_BELOW)
+            continue;
+        bool is_out = holder->copies == 1 && is_displaced(puzzle, holder, node);
+        for (unsigned k = 0; k < node->child_count && !is_out; k++)
+            is_out = holder->relations[loose_child(nodes, node, k)] == NOT_BELOW;
+        if (is_out)
+            holder->relations[i] = NOT_BELOW;
+    }
+}
+
+// --- by its ways ---------------------------------------------------------------------------------
+
+// How many files of that holder may have the node.
+static uint64_t count_in(const struct puzzle *puzzle, const struct holder *holder, size_t index)
+{
+    if (holder->relations[index] == NOT_BELOW)
+        return 0;
+    return holder == puzzle->unknown ? puzzle->unknown_counts[index] : 1;
+}
+
+static uint64_t count_holders(const struct puzzle *puzzle, size_t index)
+{
+    uint64_t count = 0;
+    for (const struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++)
+        count += count_in(puzzle, holder, index);
+    return count;
+}
+
+static bool decide_by_ways(struct puzzle *puzzle)
+{
+    bool has_decided = false;
+    for (size_t i = 0; i < puzzle->nodes->count; i++) {
+        if (count_holders(puzzle, i) > puzzle->nodes->all[i].way_count)
+            continue;
+        for (size_t k = 0; k < puzzle->holder_count; k++) {
+            enum relation *relation = &puzzle->holders[k].relations[i];
+            if (&puzzle->holders[k] == puzzle->unknown && puzzle->unknown_counts[i] == 0)
+                continue;
+            has_decided |= *relation == MAYBE_BELOW;
+            *relation = *relation == MAYBE_BELOW ? IS_CHILD : *relation;
+        }
+    }
+    return has_decided;
+}
+
+// --- by its blocks -------------------------------------------------------------------------------
+
+// The lost nodes that one file has, or may have below those.
+struct file {
+    const struct lost_node *lost;
+    struct holder **holders;
+    size_t holder_count;
+};
+
+static bool is_below(const struct puzzle *puzzle, const struct file *file,
+                     const struct holder *holder, enum relation least)
+{
+    for (size_t i = 0; i < holder->entry_count; i++) {
+        if (holder->entries[i]->inode == file->lost->inode &&
+            holder->entries[i]->tree != LOST_IN_DEBT)
+            return true;
+    }
+    for (size_t i = 0; i < file->holder_count && holder->node != NULL; i++) {
+        if (file->holders[i]->relations[holder->node - puzzle->nodes->all] >= least)
+            return true;
+    }
+    return false;
+}
+
+// Calls `visit` for each file with a known block count. True if any call returns that.
+static bool visit_files(struct puzzle *puzzle, enum relation least,
+                        bool (*visit)(struct puzzle *puzzle, const struct file *file))
+{
+    const struct lost_nodes *lost = &puzzle->check->lost_nodes;
+    CLEANUP_FREE struct holder **holders = memory_new(puzzle->holder_count * sizeof(*holders));
+    bool result = false;
+    for (size_t i = 0; i < lost->count; i++) {
+        struct file file = {.lost = &lost->all[i], .holders = holders};
+        bool is_last = i + 1 == lost->count || file.lost[1].inode != file.lost->inode;
+        if (!is_last || file.lost->missing_blocks == UINT64_MAX)
+            continue;
+        for (size_t k = puzzle->holder_count; k-- > 0;) {
+            if (is_below(puzzle, &file, &puzzle->holders[k], least))
+                holders[file.holder_count++] = &puzzle->holders[k];
+        }
+        check_breathe(puzzle->check);
+        result |= visit(puzzle, &file);
+    }
+    return result;
+}
+
+// How many of the file's holders have at least that relation to the node, and the last of them.
+static size_t count_related(const struct file *file, size_t index, enum relation least,
+                            struct holder **last)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < file->holder_count; i++) {
+        if (file->holders[i]->relations[index] < least)
+            continue;
+        *last = file->holders[i];
+        count++;
+    }
+    return count;
+}
+
+// An inode that has not counted all its unwritten extents has the others in its missing blocks.
+static uint64_t greatest_weight(const struct file *file, const struct loose_node *node)
+{
+    return 1 + node->written_blocks + (file->lost->misses_unwritten ? node->unwritten_blocks : 0);
+}
+
+// The most that one file can have had in destroyed nodes. Unwritten extents whose number is known
+// from an inode, or from a leaf of an own tree, are not part of it.
+static uint64_t count_destroyed_blocks(const struct puzzle *puzzle)
+{
+    const struct lost_nodes *lost = &puzzle->check->lost_nodes;
+    const struct loose_nodes *nodes = puzzle->nodes;
+    uint64_t unwritten = 0;
+    for (size_t i = 0; i < lost->count; i++) {
+        if (i == 0 || lost->all[i - 1].inode != lost->all[i].inode)
+            unwritten += lost->all[i].missing_unwritten;
+    }
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (!nodes->all[i].is_rejected && !is_of_a_map(puzzle, i))
+            unwritten += nodes->all[i].unwritten_blocks;
+    }
+    bool is_known =
+        nodes->unexplained_blocks != UINT64_MAX && nodes->unexplained_blocks >= unwritten;
+    return is_known ? nodes->unexplained_blocks - unwritten + lost->count : UINT64_MAX;
+}
+
+static bool decide_by_blocks(struct puzzle *puzzle, const struct file *file)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    uint64_t most = puzzle->destroyed_blocks;
+    struct holder *holder;
+    bool has_decided = false;
+    if (most == UINT64_MAX)
+        return false;
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (count_related(file, i, MAYBE_BELOW, &holder) > 0)
+            most += greatest_weight(file, &nodes->all[i]);
+    }
+    for (size_t i = 0; i < nodes->count && most >= file->lost->missing_blocks; i++) {
+        if (nodes->all[i].level != 0 ||
+            most - greatest_weight(file, &nodes->all[i]) >= file->lost->missing_blocks ||
+            count_related(file, i, MAYBE_BELOW, &holder) != 1 ||
+            holder->relations[i] != MAYBE_BELOW)
+            continue;
+        holder->relations[i] = IS_CHILD;
+        has_decided = true;
+    }
+    return has_decided;
+}
+
+// --- contradictions ------------------------------------------------------------------------------
+
+static void note_lender(struct puzzle *puzzle, const struct loose_node *node)
+{
+    if (!node->is_lost)
+        puzzle->has_new_lender |=
+            block_set_add(&puzzle->lenders, node->writer % FORMAT_BLOCK_COUNT_MAX);
+}
+
+static bool is_homeless(const struct puzzle *puzzle, const struct loose_node *node)
+{
+    return node->level == 0 && !node->is_lost && !node->has_other_items &&
+           count_holders(puzzle, (size_t)(node - puzzle->nodes->all)) < node->way_count;
+}
+
+// A leaf with too few holders may have been displaced by one that was given to the wrong file.
+static void note_homeless(struct puzzle *puzzle)
+{
+    const struct loose_node *all = puzzle->nodes->all, *end = all + puzzle->nodes->count;
+    uint64_t homeless_end = 0, homeless_first = UINT64_MAX;
+    for (const struct loose_node *leaf = all; leaf < end; leaf++) {
+        if (is_homeless(puzzle, leaf))
+            homeless_end = MAX(homeless_end, leaf->key_end);
+        if (leaf->level == 0 && leaf->key_first < homeless_end)
+            note_lender(puzzle, leaf);
+    }
+    for (const struct loose_node *leaf = end; leaf-- > all;) {
+        if (is_homeless(puzzle, leaf))
+            homeless_first = leaf->key_first;
+        if (leaf->level == 0 && leaf->key_end > homeless_first)
+            note_lender(puzzle, leaf);
+    }
+}
+
+static void disown(struct puzzle *puzzle, struct holder *holder, size_t index)
+{
+    const struct loose_node *node = &puzzle->nodes->all[index];
+    holder->relations[index] = NOT_BELOW;
+    note_lender(puzzle, node);
+    for (unsigned k = 0; k < node->child_count; k++)
+        disown(puzzle, holder, loose_child(puzzle->nodes, node, k));
+}
+
+static void disown_overlapping(struct puzzle *puzzle, struct holder *holder)
+{
+    const struct loose_node *all = puzzle->nodes->all;
+    for (size_t i = 1, furthest = 0; i < holder->child_count; i++) {
+        size_t before = holder->children[furthest], next = holder->children[i];
+        if (overlap(&all[before], &all[next])) {
+            disown(puzzle, holder, before);
+            disown(puzzle, holder, next);
+        }
+        furthest = all[next].key_end > all[before].key_end ? i : furthest;
+    }
+}
+
+// The leaves of an inode's own tree from its present life cannot be another file's.
+static bool disown_excess(struct puzzle *puzzle, const struct file *file)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    struct holder *holder;
+    uint64_t sum = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (!nodes->all[i].is_lost && count_related(file, i, IS_CHILD, &holder) > 0 &&
+            !is_own_tree(holder))
+            sum += parentage_weight(file->lost, &nodes->all[i]);
+    }
+    for (size_t i = 0; i < nodes->count && sum > file->lost->missing_blocks; i++) {
+        if (count_related(file, i, IS_CHILD, &holder) > 0 && !is_own_tree(holder))
+            disown(puzzle, holder, i);
+    }
+    return sum > file->lost->missing_blocks;
+}
+
+// --- all together --------------------------------------------------------------------------------
+
+static void solve(struct puzzle *puzzle)
+{
+    begin(puzzle);
+    do {
+        for (size_t i = 0; i < puzzle->holder_count; i++) {
+            check_breathe(puzzle->check);
+            exclude(puzzle, &puzzle->holders[i]);
+        }
+    } while (decide_by_ways(puzzle) || visit_files(puzzle, MAYBE_BELOW, decide_by_blocks));
+    note_homeless(puzzle);
+    for (size_t i = 0; i < puzzle->holder_count; i++) {
+        if (puzzle->holders[i].node != NULL)
+            disown_overlapping(puzzle, &puzzle->holders[i]);
+    }
+    visit_files(puzzle, IS_CHILD, disown_excess);
+}
+
+static struct lost_parent describe(const struct puzzle *puzzle, struct holder *holder)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    list_children(puzzle, holder);
+    struct lost_parent parent = {(size_t)(holder->node - nodes->all),
+                                 holder->entries[0],
+                                 holder->children,
+                                 holder->child_count,
+                                 memory_new(nodes->count * sizeof(*parent.doubtful)),
+                                 0};
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (holder->relations[i] == MAYBE_BELOW && nodes->all[i].level == 0)
+            parent.doubtful[parent.doubtful_count++] = i;
+    }
+    parent.doubtful = memory_resize(parent.doubtful, parent.doubtful_count + 1, sizeof(size_t));
+    return parent;
+}
+
+void parentage_decide(struct parentage *parentage, struct check *check,
+                      const struct loose_nodes *nodes)
+{
+    struct puzzle *puzzle = memory_new(sizeof(*puzzle));
+    *puzzle = (struct puzzle){.check = check, .nodes = nodes};
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (nodes->all[i].is_lost && nodes->all[i].level != 0)
+            add_holder(puzzle, &nodes->all[i], 1);
+    }
+    add_holder(puzzle, NULL, count_unknown_files(check));
+    puzzle->unknown = &puzzle->holders[puzzle->holder_count - 1];
+    puzzle->unknown_counts = memory_new((nodes->count + 1) * sizeof(*puzzle->unknown_counts));
+    find_living_writers(puzzle);
+    puzzle->destroyed_blocks = count_destroyed_blocks(puzzle);
+    do {
+        puzzle->has_new_lender = false;
+        solve(puzzle);
+    } while (puzzle->has_new_lender);
+    *parentage = (struct parentage){
+        .parents = memory_new(puzzle->holder_count * sizeof(struct lost_parent)), .puzzle = puzzle};
+    for (struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++)
+        parentage->parents[parentage->count++] = describe(puzzle, holder);
+}
+
+// No file has two leaves with the same written block, so their ways lead to different files.
+bool parentage_all_have_one(const struct parentage *parentage, const size_t *leaves, size_t count)
+{
+    const struct puzzle *puzzle = parentage->puzzle;
+    uint64_t ways = 0, holders = 0;
+    for (const struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++) {
+        uint64_t most = 0;
+        for (size_t i = 0; i < count; i++)
+            most = MAX(most, count_in(puzzle, holder, leaves[i]));
+        holders += most;
+    }
+    for (size_t i = 0; i < count; i++)
+        ways += puzzle->nodes->all[leaves[i]].way_count;
+    return ways == holders;
+}
+
+void parentage_deinit(struct parentage *parentage)
+{
+    struct puzzle *puzzle = parentage->puzzle;
+    for (size_t i = 0; i < parentage->count; i++)
+        free(parentage->parents[i].doubtful);
+    for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++) {
+        free(holder->entries);
+        free(holder->relations);
+        free(holder->children);
+    }
+    block_set_deinit(&puzzle->lenders);
+    free(puzzle->living_writers);
+    free(puzzle->unknown_counts);
+    free(puzzle->holders);
+    free(puzzle);
+    free(parentage->parents);
+}

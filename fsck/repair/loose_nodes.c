@@ -90,10 +90,12 @@ static void take_items(struct search *search, struct loose_node *loose,
 }
 
 // Groups, slots and inodes may have the same number, so the kind of the keys tells the trees apart.
+// An inner node with more children than a block has room for is forged.
 static bool is_of_an_inode(const struct format_node *node)
 {
     uint8_t kind = format_node_item(node, node->item_count - 1u).key.kind;
-    return kind <= ITEM_DIRENT || kind == ITEM_DEBT;
+    return (kind <= ITEM_DIRENT || kind == ITEM_DEBT) &&
+           (node->level == 0 || node->item_count < FORMAT_MAP_RUNS_MAX);
 }
 
 // Also those below it. A child that cannot be read is left out.

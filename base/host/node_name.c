@@ -64,3 +64,8 @@ bool node_name_is_own(const char *name)
     gethostname(host, HOST_NAME_MAX);
     return meaning == MEANS_OWN || (meaning == MEANS_NONE && strcmp(name, host) == 0);
 }
+
+bool node_name_is_loopback(const char *address)
+{
+    return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
+}

@@ -13,3 +13,5 @@ void node_name_own(char name[HOST_NAME_MAX + 1]);
 bool node_name_is_own(const char *name);
 // Whether two names are equal up to their first dots. Addresses never are, unless they are equal.
 bool node_name_is_similar(const char *one, const char *other);
+// For an address in the form that getnameinfo(3) gives with NI_NUMERICHOST.
+bool node_name_is_loopback(const char *address);

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/host/address.h"
+#include "base/host/node_name.h"
 #include "base/text.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -35,7 +35,7 @@ static bool resolve_name(struct node_entry *node, struct text *why)
     for (const struct addrinfo *one = found; one != NULL && node->link_count == 0;
          one = one->ai_next)
         node->link_count = address_to_text(one->ai_addr, node->addresses[0]) &&
-                           !address_is_loopback(node->addresses[0]);
+                           !node_name_is_loopback(node->addresses[0]);
     if (found != NULL)
         freeaddrinfo(found);
     if (node->link_count == 0)
@@ -116,7 +116,7 @@ static const char *find_conflict(const struct node_entry *one, const struct node
             return "an address is used twice";
         if ((strchr(mine, ':') == NULL) != (strchr(theirs, ':') == NULL))
             return "one link cannot mix IPv4 and IPv6";
-        if (address_is_loopback(mine) || address_is_loopback(theirs))
+        if (node_name_is_loopback(mine) || node_name_is_loopback(theirs))
             return "other hosts cannot reach a loopback address";
     }
     return NULL;

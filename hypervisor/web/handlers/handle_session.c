@@ -2,7 +2,7 @@
 // Logging in and out.
 #include <errno.h>
 
-#include "base/host/address.h"
+#include "base/host/node_name.h"
 #include "base/json.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/broker/access.h"
@@ -56,7 +56,7 @@ static bool check_origin(struct request *request, const struct people *people, c
 {
     char name[USER_NAME_BYTES];
     return people_is_stored(people_find(people, typed, name)) || !account_is_root(name) ||
-           address_is_loopback(request->caller.address) || !people_have_administrator(people) ||
+           node_name_is_loopback(request->caller.address) || !people_have_administrator(people) ||
            request_refuse(request, 403,
                           "root can log in only from the host itself, for example through `ssh "
                           "-L`; use another administrator");

@@ -297,6 +297,26 @@ static bool has_families(const struct puzzle *puzzle, const size_t *leaves, size
     return true;
 }
 
+// A destroyed leaf has some of the leaf's data, and no other file can have had that one at this
+// place. So it may be the successor, and the leaf an old copy in one of its unwritten extents.
+static bool may_be_superseded(const struct puzzle *puzzle, size_t index)
+{
+    const struct loose_node *leaf = &puzzle->nodes->all[index];
+    const struct lost_nodes *lost = &puzzle->check->lost_nodes;
+    uint64_t holders = puzzle->unknown->copies;
+    if (leaf->is_reached || !leaf->has_lost_copy)
+        return false;
+    for (const struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++)
+        holders +=
+            holder->relations[index] != NOT_BELOW ||
+            (holder->node->key_first < leaf->key_end && leaf->key_first < holder->node->key_end);
+    for (size_t i = 0; i < lost->count; i++) {
+        const struct map_place *place = &lost->all[i].place;
+        holders += place->level == 0 && place->low < leaf->key_end && leaf->key_first < place->end;
+    }
+    return holders <= leaf->way_count;
+}
+
 static void begin(struct puzzle *puzzle)
 {
     const struct loose_nodes *nodes = puzzle->nodes;
@@ -307,8 +327,13 @@ static void begin(struct puzzle *puzzle)
         for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++)
             holder->relations[i] = fits(puzzle, holder, i) ? MAYBE_BELOW : NOT_BELOW;
         puzzle->unknown_counts[i] = with_debt(node, puzzle->unknown->copies);
-        if (!goes_to_own_tree(puzzle, i) && node->level == 0 && !node->is_lost &&
-            !node->is_rejected && !node->has_other_items && node->way_count > 0)
+        if (goes_to_own_tree(puzzle, i))
+            continue;
+        bool is_suspect = may_be_superseded(puzzle, i);
+        for (size_t k = 0; k < puzzle->holder_count && is_suspect; k++)
+            puzzle->holders[k].relations[i] = NOT_BELOW;
+        if (!is_suspect && node->level == 0 && !node->is_lost && !node->is_rejected &&
+            !node->has_other_items && node->way_count > 0)
             leaves[count++] = i;
     }
     qsort_r(leaves, count, sizeof(*leaves), compare_by_writer, nodes->all);

@@ -258,30 +258,30 @@ static uint64_t count_unknown_relatives(const struct puzzle *puzzle, const size_
     return most;
 }
 
-// An interrupted repair may have given a lost node all but these leaves, and left no trace of that.
+// Nobody knows what a destroyed inode had. An interrupted repair may have given a lost node all but
+// these leaves, and left no trace of that.
 static void keep_in_family(struct puzzle *puzzle, const size_t *leaves, size_t count)
 {
     const struct loose_node *all = puzzle->nodes->all;
-    uint64_t unknown = count_unknown_relatives(puzzle, leaves, count);
-    if (unknown > puzzle->unknown->copies || was_interrupted(puzzle->check) ||
+    if (puzzle->unknown->copies > 0 || count_unknown_relatives(puzzle, leaves, count) > 0 ||
+        was_interrupted(puzzle->check) ||
         block_set_has(&puzzle->lenders, all[leaves[0]].writer % FORMAT_BLOCK_COUNT_MAX))
         return;
     for (const size_t *leaf = leaves; leaf < leaves + count; leaf++) {
         uint64_t relatives = count_relatives(puzzle, *leaf);
-        if (relatives == 0 || relatives + unknown < all[*leaf].way_count + all[*leaf].has_lost_copy)
+        if (relatives == 0 || relatives < all[*leaf].way_count + all[*leaf].has_lost_copy)
             continue;
         for (struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++) {
             if (!is_related(puzzle, holder, *leaf))
                 holder->relations[*leaf] = NOT_BELOW;
         }
-        puzzle->unknown_counts[*leaf] = with_debt(&all[*leaf], unknown);
     }
 }
 
 // Not if a file must have had the leaves of a writer to which it is not known to be related.
 static bool has_families(const struct puzzle *puzzle, const size_t *leaves, size_t count)
 {
-    for (size_t i = 0; i < count && puzzle->unknown->copies == 0; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (count_relatives(puzzle, leaves[i]) == 0)
             return false;
     }
@@ -297,24 +297,14 @@ static bool has_families(const struct puzzle *puzzle, const size_t *leaves, size
     return true;
 }
 
-// A destroyed leaf has some of the leaf's data, and no other file can have had that one at this
-// place. So it may be the successor, and the leaf an old copy in one of its unwritten extents.
-static bool may_be_superseded(const struct puzzle *puzzle, size_t index)
+// A destroyed leaf has some of a leaf's data. That one may be its successor, and the leaf an old
+// copy in one of its unwritten extents. Such a node is given to nobody, and excluded for nobody.
+static bool may_be_superseded(const struct loose_nodes *nodes, const struct loose_node *node)
 {
-    const struct loose_node *leaf = &puzzle->nodes->all[index];
-    const struct lost_nodes *lost = &puzzle->check->lost_nodes;
-    uint64_t holders = puzzle->unknown->copies;
-    if (leaf->is_reached || !leaf->has_lost_copy)
-        return false;
-    for (const struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++)
-        holders +=
-            holder->relations[index] != NOT_BELOW ||
-            (holder->node->key_first < leaf->key_end && leaf->key_first < holder->node->key_end);
-    for (size_t i = 0; i < lost->count; i++) {
-        const struct map_place *place = &lost->all[i].place;
-        holders += place->level == 0 && place->low < leaf->key_end && leaf->key_first < place->end;
-    }
-    return holders <= leaf->way_count;
+    bool may = node->has_lost_copy;
+    for (unsigned i = 0; i < node->child_count && !may && !node->is_reached; i++)
+        may = may_be_superseded(nodes, &nodes->all[loose_child(nodes, node, i)]);
+    return may && !node->is_reached;
 }
 
 static void begin(struct puzzle *puzzle)
@@ -327,13 +317,8 @@ static void begin(struct puzzle *puzzle)
         for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++)
             holder->relations[i] = fits(puzzle, holder, i) ? MAYBE_BELOW : NOT_BELOW;
         puzzle->unknown_counts[i] = with_debt(node, puzzle->unknown->copies);
-        if (goes_to_own_tree(puzzle, i))
-            continue;
-        bool is_suspect = may_be_superseded(puzzle, i);
-        for (size_t k = 0; k < puzzle->holder_count && is_suspect; k++)
-            puzzle->holders[k].relations[i] = NOT_BELOW;
-        if (!is_suspect && node->level == 0 && !node->is_lost && !node->is_rejected &&
-            !node->has_other_items && node->way_count > 0)
+        if (!goes_to_own_tree(puzzle, i) && node->level == 0 && !node->is_lost &&
+            !node->is_rejected && !node->has_other_items && node->way_count > 0)
             leaves[count++] = i;
     }
     qsort_r(leaves, count, sizeof(*leaves), compare_by_writer, nodes->all);
@@ -435,7 +420,8 @@ static bool decide_by_ways(struct puzzle *puzzle)
 {
     bool has_decided = false;
     for (size_t i = 0; i < puzzle->nodes->count; i++) {
-        if (count_holders(puzzle, i) > puzzle->nodes->all[i].way_count)
+        const struct loose_node *node = &puzzle->nodes->all[i];
+        if (count_holders(puzzle, i) > node->way_count || may_be_superseded(puzzle->nodes, node))
             continue;
         for (size_t k = 0; k < puzzle->holder_count; k++) {
             enum relation *relation = &puzzle->holders[k].relations[i];
@@ -547,7 +533,7 @@ static bool decide_by_blocks(struct puzzle *puzzle, const struct file *file)
             most += greatest_weight(file, &nodes->all[i]);
     }
     for (size_t i = 0; i < nodes->count && most >= file->lost->missing_blocks; i++) {
-        if (nodes->all[i].level != 0 ||
+        if (nodes->all[i].level != 0 || may_be_superseded(nodes, &nodes->all[i]) ||
             most - greatest_weight(file, &nodes->all[i]) >= file->lost->missing_blocks ||
             count_related(file, i, MAYBE_BELOW, &holder) != 1 ||
             holder->relations[i] != MAYBE_BELOW)
@@ -662,7 +648,8 @@ static struct lost_parent describe(const struct puzzle *puzzle, struct holder *h
                                  memory_new(nodes->count * sizeof(*parent.doubtful)),
                                  0};
     for (size_t i = 0; i < nodes->count; i++) {
-        if (holder->relations[i] == MAYBE_BELOW && nodes->all[i].level == 0)
+        if (holder->relations[i] == MAYBE_BELOW && nodes->all[i].level == 0 &&
+            !may_be_superseded(nodes, &nodes->all[i]))
             parent.doubtful[parent.doubtful_count++] = i;
     }
     parent.doubtful = memory_resize(parent.doubtful, parent.doubtful_count + 1, sizeof(size_t));

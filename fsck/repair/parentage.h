@@ -10,8 +10,8 @@
 //   by its blocks  A file has a leaf if its block count cannot be reached without it, even with
 //                  all other candidates and all that was destroyed.
 //
-// Files whose inodes are destroyed may have nodes too, and so may unrelated files. A writer's
-// leaves are taken to be in as few of those as the counts allow.
+// Files whose inodes are destroyed may have nodes too. If there are none, a writer's leaves are
+// taken to be in its own family as far as the counts allow.
 #pragma once
 
 #include "fsck/repair/loose_nodes.h"

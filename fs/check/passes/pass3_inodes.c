@@ -247,6 +247,15 @@ static bool take_orphan_node(struct tree_walk *walk, uint64_t block)
     return true;
 }
 
+// The first round reports such an inode itself. Its repair removes only the names, so later rounds
+// blame the list.
+static bool is_known_as_destroyed(struct check *check, uint64_t number)
+{
+    struct inode_disk disk;
+    return check->round > 0 &&
+           block_reader_read_verified(check->reader, BLOCK_TYPE_INODE, number, number, &disk) < 0;
+}
+
 static bool take_orphan(struct tree_walk *walk, uint64_t block, const struct format_item *item)
 {
     struct check *check = walk->check;
@@ -257,6 +266,8 @@ static bool take_orphan(struct tree_walk *walk, uint64_t block, const struct for
     else if (format_orphan_decode(item, &generation, &reason) == 0 &&
              !geometry_is_data_range(&check->geometry, number, 1))
         reason = "the inode number is out of range";
+    else if (reason == NULL && is_known_as_destroyed(check, number))
+        reason = "the inode is destroyed";
     struct inode_record *record = reason == NULL ? inode_table_add(&check->inodes, number) : NULL;
     if (record != NULL && record->seen & INODE_SEEN_LISTED)
         reason = "the inode is also on another orphan list";

@@ -235,7 +235,7 @@ static void run_trial(struct trial *trial, enum harm harm, struct row *row)
     run_fsck(trial, &dry, FSCK_EXIT_UNCORRECTED);
     run_fsck(trial, &real, FSCK_EXIT_CORRECTED);
     run_fsck(trial, &again, FSCK_EXIT_CLEAN);
-    if (!are_equal(&dry.losses, &real.losses))
+    if (w->failure[0] == '\0' && !are_equal(&dry.losses, &real.losses))
         maps_fail(w, "trial %u: -n lists other losses than -y", trial->number);
     for (unsigned i = 0; i < MAPS_FILES && w->failure[0] == '\0'; i++)
         judge_file(trial, i, &real.losses);

@@ -145,7 +145,7 @@ static int give_attributes(struct staging *staging, const struct tool_clone_entr
     return tool_attributes_give(entry->from, entry->to, &access);
 }
 
-// Only root may, and an older daemon does not know the request. Quotas then count the whole clone.
+// Only root may, and a daemon of 0.4.0 lacks the request. Quotas then count the whole clone.
 static void claim_credit(const struct tool_clone_entry *entry, const struct present *present)
 {
     uint64_t inode = present->status.st_ino;

@@ -20,6 +20,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
+#include "fs/looks/look.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume_look.h"
 #include "journal/journal.h"
@@ -33,6 +34,7 @@ static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {
 
 static const struct volume_upcalls upcalls = {
     .lock_table_fail = lock_table_fail,
+    .glimpses_fail = glimpses_fail,
     .cache_grow = cache_grow,
     .allocator_grow = allocator_grow,
     .volume_luns_look = volume_luns_look,
@@ -133,6 +135,7 @@ static void free_core(struct volume *volume)
 
 static void stop_work(struct volume *volume)
 {
+    glimpses_stop_serving(volume->glimpses);
     volume_luns_stop_changes(volume->luns);
     space_watch_stop(volume->space_watch);
     quota_stop(volume->quota);
@@ -197,6 +200,7 @@ int volume_start(struct volume *volume, uint32_t slot, uint64_t incarnation,
     }
     if (volume->journal != NULL)
         ask_for_own(volume);
+    glimpses_serve(volume->glimpses, look_serve);
     return 0;
 }
 

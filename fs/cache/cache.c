@@ -63,6 +63,7 @@ struct cache {
     size_t bytes, bytes_max;    // that they count for
     const size_t *other_bytes;  // may be NULL
     size_t referenced_count;
+    bool only_finds;
     unsigned packing_pause; // calls of pack_one that do not look, after one that found nothing
     uint64_t hit_count, miss_count, eviction_count, verify_failure_count;
 };
@@ -511,8 +512,29 @@ static int share_load(struct cache_block *block)
     return result;
 }
 
+void cache_only_find(struct cache *cache, bool only_finds)
+{
+    cache->only_finds = only_finds;
+}
+
+static int find_at_rest(struct cache *cache, const struct cache_identity *identity,
+                        struct cache_block **out)
+{
+    struct cache_block *block = cache_find(cache, identity);
+    if (block == NULL)
+        return -EINPROGRESS;
+    if (block->journal.handle != NULL) {
+        cache_put(block);
+        return -EINPROGRESS;
+    }
+    *out = block;
+    return 0;
+}
+
 int cache_read(struct cache *cache, const struct cache_identity *identity, struct cache_block **out)
 {
+    if (cache->only_finds)
+        return find_at_rest(cache, identity, out);
     // The inode that wrote a shared node may not have it in place yet.
     if (identity->is_shared && (*out = cache_find(cache, identity)) != NULL) {
         cache->hit_count++;

@@ -96,6 +96,10 @@ void cache_free(struct cache *cache);
 // The caller holds `identity->lock`, SHARED at least.
 int cache_read(struct cache *cache, const struct cache_identity *identity,
                struct cache_block **block);
+// While this is set, cache_read does not wait: it answers -EINPROGRESS for a block that is not in
+// memory or that a transaction is changing. The caller then needs no hold of a lock that this node
+// has. It must not wait before it has cleared this and put its blocks back.
+void cache_only_find(struct cache *cache, bool only_finds);
 // The block if it is in memory and is what `identity` says, with a reference; else NULL.
 struct cache_block *cache_find(struct cache *cache, const struct cache_identity *identity);
 // Whether the cache knows that the block is not what `identity` says: freed, or something else by

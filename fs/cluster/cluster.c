@@ -14,6 +14,7 @@
 #include "fs/admin/volume_luns.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/freeze.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/query/query_exchange.h"
 #include "fs/volume/gated_device.h"
 
@@ -163,7 +164,8 @@ static void deliver(void *context, struct dlm_node from, const uint8_t *bytes, s
     if (query_exchange_is_frame(bytes, length)) {
         if (cluster->config.query_received != NULL)
             cluster->config.query_received(cluster->config.context, from, bytes, length);
-    } else if (!cluster_stall_take_report(cluster, from, bytes, length)) {
+    } else if (!glimpses_receive(cluster->config.volume->glimpses, from, bytes, length) &&
+               !cluster_stall_take_report(cluster, from, bytes, length)) {
         dlm_service_frame(cluster->locks, from, bytes, length);
     }
 }
@@ -318,6 +320,7 @@ static void make_locks(struct cluster *cluster)
         .context = cluster,
     };
     cluster->locks = dlm_service_new(&config);
+    cluster->config.volume->glimpses = glimpses_new(cluster->config.volume, send_frame, cluster);
 }
 
 static int read_survey(struct cluster *cluster)
@@ -552,6 +555,8 @@ static void cluster_free(struct cluster *cluster)
         transport_free(cluster->transport);
     if (cluster->locks != NULL)
         dlm_service_free(cluster->locks);
+    glimpses_free(cluster->config.volume->glimpses);
+    cluster->config.volume->glimpses = NULL;
     if (cluster->membership != NULL)
         membership_free(cluster->membership);
     membership_effects_deinit(&cluster->effects);

@@ -14,6 +14,7 @@
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/slot_takeover.h"
 #include "fs/guard/guard.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/volume/gated_device.h"
 
 // --- views -----------------------------------------------------------------------------------
@@ -27,6 +28,19 @@ static void add_links(struct cluster *cluster, const struct membership_view *vie
         struct dlm_node peer = {member->node_id, member->incarnation};
         transport_peer_add(cluster->transport, peer, member->port);
     }
+}
+
+static void set_glimpse_peers(struct cluster *cluster, const struct membership_view *view)
+{
+    struct dlm_node peers[DLM_NODES_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct membership_member *member = &view->members[i];
+        if (member->node_id != cluster_node_id(cluster) &&
+            member->version_max >= CLUSTER_PROTOCOL_VERSION_OFFERED)
+            peers[count++] = (struct dlm_node){member->node_id, member->incarnation};
+    }
+    glimpses_set_peers(cluster->config.volume->glimpses, peers, count);
 }
 
 static void log_view(struct cluster *cluster, const struct membership_view *view)
@@ -64,6 +78,7 @@ static void install_view(struct cluster *cluster, const struct membership_effect
     log_view(cluster, view);
     cluster_peers_set_view(cluster, view);
     add_links(cluster, view);
+    set_glimpse_peers(cluster, view);
     cluster_recovery_step(cluster, effect);
     cluster_reservation_follow(cluster);
     cluster->has_view = true;

@@ -15,6 +15,7 @@
 #include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/glimpse/glimpse.h"
 
 struct stall_report_wire {
     le32_t magic; // 0   STALL_REPORT_MAGIC; a lock frame begins with another one
@@ -110,6 +111,7 @@ bool cluster_stall_take_report(struct cluster *cluster, struct dlm_node from, co
         peer->blocking_since_ns = 0;
     else if (peer->blocking_since_ns == 0)
         peer->blocking_since_ns = peer->stall_reported_ns;
+    glimpses_note_stall(cluster->config.volume->glimpses, from);
     return true;
 }
 

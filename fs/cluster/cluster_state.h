@@ -21,8 +21,8 @@ enum {
     // release 0.4.0 begins at version 1, and would refuse a joiner that does not offer it.
     CLUSTER_PROTOCOL_VERSION = 1,
     CLUSTER_PROTOCOL_VERSION_STALLS = 2,
-    // The same protocol. Offering it tells a node from one of release 0.4.0. No view is raised to
-    // it, so such a node can still join.
+    // A node that offers it knows the frames of fs/locks/glimpse, unlike one of release 0.4.0. No
+    // view is raised to it, so such a node can still join.
     CLUSTER_PROTOCOL_VERSION_OFFERED = 3,
     CLUSTER_TICK_NS = 250 * 1000 * 1000,
     CLUSTER_EVENTS_MAX = 256,
@@ -52,6 +52,7 @@ struct cluster_peer {
     uint64_t stall_reported_ns; // its latest stall report; 0: none
     uint64_t blocking_since_ns; // since when those say that it blocks others; 0: they do not
     bool is_stalled;
+    bool blocks_only_locks;    // as its latest report says
     bool lacks_further_lun;    // as its latest report says
     bool was_expelled;         // asked for, once
     bool is_replayed_here;     // this node replays its journal
@@ -151,9 +152,10 @@ struct cluster {
     bool looks_for_slots;     // a look at the superblock is under way
     bool looks_for_strangers; // a look is under way
     uint64_t strangers_looked_ns;
-    uint64_t cannot_judge_ns;  // when this node last had no lease or no quorum
-    uint64_t lacked_lun_ns;    // when a further LUN was last stalled for this node
-    uint64_t locks_scanned_ns; // for a stall report
+    uint64_t cannot_judge_ns; // when this node last had no lease or no quorum
+    uint64_t lacked_lun_ns;   // when a further LUN was last stalled for this node
+    uint64_t oldest_request_ns, requests_scanned_ns; // see lock_table_oldest_request_ns
+    uint64_t locks_scanned_ns;                       // for a stall report
     bool locks_block_others;
     bool has_left;
     bool is_closing;

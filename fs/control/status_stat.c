@@ -5,7 +5,7 @@
 
 #include "base/json.h"
 #include "fs/files/inode_table.h"
-#include "fs/operations/operation.h"
+#include "fs/looks/look.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/volume/volume.h"
 #include "fs/walks/extent_walk.h"
@@ -100,7 +100,7 @@ int status_stat(struct volume *volume, struct json_object *arguments, struct jso
                 const char **why)
 {
     struct json_object *inode;
-    struct attributes attributes;
+    struct look_status status;
     if (!json_object_object_get_ex(arguments, "inode", &inode) ||
         !json_object_is_type(inode, json_type_int)) {
         *why = "missing argument: inode";
@@ -113,12 +113,10 @@ int status_stat(struct volume *volume, struct json_object *arguments, struct jso
             "permission denied: only root can examine a file that is not a readable regular file";
         return -EACCES;
     }
-    struct disk_claim claim = {.node_id = 0};
-    int error = operation_get_attributes(volume, number, &attributes);
-    if (error == 0 && attributes.claim_node_id != 0)
-        error = operation_get_claim(volume, number, &claim);
+    int error = look_at_status(volume, number, &status);
     if (error != 0)
         return error;
+    const struct attributes attributes = status.attributes;
     json_add_number(result, "inode", attributes.inode);
     json_add_number(result, "generation", attributes.generation);
     json_add_number(result, "mode", attributes.stat.st_mode);
@@ -127,8 +125,7 @@ int status_stat(struct volume *volume, struct json_object *arguments, struct jso
     json_add_number(result, "allocated_bytes", (uint64_t)attributes.stat.st_blocks * 512);
     json_add_number(result, "disk_of_node", attributes.claim_node_id);
     json_add_number(result, "disk_generation", attributes.claim_generation);
-    json_add_flag(result, "disk_is_offered",
-                  disk_claim_is_offer(&claim) && claim.generation == attributes.claim_generation);
+    json_add_flag(result, "disk_is_offered", disk_claim_is_offer(&status.claim));
     return json_flag(arguments, "no_extents") ? 0
                                               : add_extents(volume, &attributes, arguments, result);
 }

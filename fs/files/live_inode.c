@@ -49,13 +49,12 @@ static int peek(struct volume *volume, uint64_t number, struct inode_disk *disk)
     return 0;
 }
 
-// Whether the running coroutine's caller meant this life of the number, or any.
-static bool is_meant(const struct inode *inode)
+bool live_inode_is_meant(const struct volume *volume, uint64_t number, uint64_t generation)
 {
-    const struct live_inodes_meant *meant = coroutine_local(inode->volume->scheduler);
+    const struct live_inodes_meant *meant = coroutine_local(volume->scheduler);
     for (uint32_t i = 0; meant != NULL && i < meant->count; i++) {
-        if (meant->of[i].number == inode->number &&
-            ((meant->of[i].generation ^ inode_generation(inode)) & meant->generation_mask) != 0)
+        if (meant->of[i].number == number &&
+            ((meant->of[i].generation ^ generation) & meant->generation_mask) != 0)
             return false;
     }
     return true;
@@ -64,7 +63,7 @@ static bool is_meant(const struct inode *inode)
 static int load_meant(struct inode *inode, struct volume *volume, uint64_t number)
 {
     int result = inode_load(inode, volume, number);
-    if (result != 0 || is_meant(inode))
+    if (result != 0 || live_inode_is_meant(volume, number, inode_generation(inode)))
         return result;
     inode_unload(inode);
     return -ESTALE;

@@ -58,6 +58,9 @@ static inline void live_inode_mean(struct scheduler *scheduler,
     coroutine_set_local(scheduler, meant);
 }
 
+// Whether the running coroutine's caller meant this generation of the number, or any.
+bool live_inode_is_meant(const struct volume *volume, uint64_t number, uint64_t generation);
+
 // LOCK_INODE is held. 0; -ESTALE if there is no such inode any more (not logged: nothing is wrong);
 // else as inode_load. An unlinked inode is alive while this node has it open. Waits.
 int live_inode_load(struct inode *inode, struct volume *volume, uint64_t number);

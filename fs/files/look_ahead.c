@@ -9,6 +9,7 @@
 #include "fs/cache/cache.h"
 #include "fs/files/inode_table.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
@@ -222,9 +223,12 @@ static size_t without_doubles(uint64_t *inodes, size_t count)
 static void ask(struct volume *volume, enum lock_mode mode, const uint64_t *inodes, size_t count)
 {
     struct lock_name names[BATCH_INODES];
-    for (size_t i = 0; i < count; i++)
-        names[i] = lock_name_inode(inodes[i]);
-    cluster_lock_prefetch(volume->locks, names, count, mode, 0);
+    size_t name_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!glimpse_is_due(volume->glimpses, inodes[i]))
+            names[name_count++] = lock_name_inode(inodes[i]);
+    }
+    cluster_lock_prefetch(volume->locks, names, name_count, mode, 0);
 }
 
 void look_ahead_wait_for_lock(struct volume *volume, struct lock_name name, uint64_t until_ns)

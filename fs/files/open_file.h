@@ -11,6 +11,7 @@ struct pass;
 struct open_file {
     struct open_inode *inode;
     int flags;            // open(2)'s
+    bool is_writer;       // as it was opened
     bool is_impatient;    // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
     bool writes_whole;    // a write of up to 1 MiB fails rather than being short
     bool has_allocated;   // or may have: it has asked the core for a write or for space

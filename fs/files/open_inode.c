@@ -50,28 +50,37 @@ static void on_drained(struct pass *pass)
     inode_table_wake(pass->context);
 }
 
-struct open_inode *open_inode_new(struct volume *volume, const struct inode *inode,
-                                  struct cluster_lock *open_lock)
+struct open_inode *open_inode_new_unlocked(struct volume *volume, uint64_t number,
+                                           uint64_t generation, struct cluster_lock *open_lock)
 {
     struct open_inode *open = calloc(1, sizeof(*open));
     CHECK(open != NULL && cluster_lock_is_held(open_lock, LOCK_SHARED));
     open->table = volume->inodes;
     open->volume = volume;
-    open->number = inode->number;
-    open->generation = inode_generation(inode);
+    open->number = number;
+    open->generation = generation;
     open->handles = 1;
     open->open_lock = open_lock;
     open->has_unknown_changes = true;
     pass_init(&open->pass, on_drained, volume->inodes);
     open->pass.pool = inode_table_pass_pool(volume->inodes);
-    // What lanes write now depends on the extents that an earlier descriptor left uncommitted.
-    if (!SABOTAGE(resume_forgets_earlier_changes))
-        open->ticket = open->owed_ticket = journal_block_ticket(&inode->block->journal);
-    atomic_store(&open->pass.is_unsettled, open->ticket != 0);
     written_ranges_init(&open->written);
     TAILQ_INIT(&open->recent_writes);
     block_ranges_init(&open->block_ranges, volume->scheduler);
     inode_table_enter(volume->inodes, open);
+    return open;
+}
+
+struct open_inode *open_inode_new(struct volume *volume, const struct inode *inode,
+                                  struct cluster_lock *open_lock)
+{
+    struct open_inode *open =
+        open_inode_new_unlocked(volume, inode->number, inode_generation(inode), open_lock);
+    open->opening_ticket = journal_block_ticket(&inode->block->journal);
+    // What lanes write now depends on the extents that an earlier descriptor left uncommitted.
+    if (!SABOTAGE(resume_forgets_earlier_changes))
+        open->ticket = open->owed_ticket = open->opening_ticket;
+    atomic_store(&open->pass.is_unsettled, open->ticket != 0);
     return open;
 }
 
@@ -224,6 +233,21 @@ int open_inode_close(struct open_inode *open)
         result = open->write_error;
     open_inode_put(open);
     return result;
+}
+
+bool open_inode_is_untouched(const struct open_inode *open)
+{
+    return !open_inode_is_dirty(open) && open->ahead_end == 0 && !open->has_aside &&
+           !open->has_left_aside && !open->has_written && open->write_error == 0 &&
+           !open_inode_has_access(open);
+}
+
+void open_inode_close_untouched(struct open_inode *open)
+{
+    CHECK(open->handles > 0 && open_inode_is_untouched(open));
+    open_inode_get(open);
+    open->handles--;
+    open_inode_put(open);
 }
 
 // --- looking -----------------------------------------------------------------------------------

@@ -74,6 +74,7 @@ struct open_inode {
     uint64_t flushed_ns;      // boot clock: when the last flush of write-intent records ended
     int write_error;          // what was acknowledged got lost with this error: for the next fsync
     uint64_t ticket;          // newest transaction that changed the inode since it is open
+    uint64_t opening_ticket;  // the newest from before that
     uint64_t mark_ticket;     // of the last holder's mark (fs/operations/holder_mark.h)
     bool has_unknown_changes; // from before: this node may have changed it and not synced
 
@@ -116,6 +117,9 @@ struct open_inode {
 // to it. The caller holds LOCK_INODE, and has made sure that there is none yet.
 struct open_inode *open_inode_new(struct volume *volume, const struct inode *inode,
                                   struct cluster_lock *open_lock);
+// The same while this node has LOCK_INODE in no mode, for an inode that is known to be alive.
+struct open_inode *open_inode_new_unlocked(struct volume *volume, uint64_t number,
+                                           uint64_t generation, struct cluster_lock *open_lock);
 // A reference over a wait; the last one gone with no handle left, the object is freed.
 void open_inode_get(struct open_inode *open);
 void open_inode_put(struct open_inode *open);
@@ -129,6 +133,10 @@ void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t
 // is given back, and an unlinked file is handed to the reaper. 0, or the first error of a write
 // that was acknowledged and got lost. Waits.
 int open_inode_close(struct open_inode *open);
+// Whether a close has nothing to do under LOCK_INODE but to see if the file was unlinked.
+bool open_inode_is_untouched(const struct open_inode *open);
+// Ends a handle of such a file, which another node has just shown to have a name. Does not wait.
+void open_inode_close_untouched(struct open_inode *open);
 
 // --- looking: LOCK_INODE is held ---------------------------------------------------------------
 

@@ -10,6 +10,7 @@
 
 #include "base/block/block_device.h"
 #include "fs/fuse/fuse_clone_group.h"
+#include "fs/looks/look.h"
 #include "fs/protocol/clone_request.h"
 #include "fs/protocol/map_request.h"
 #include "fs/volume/volume.h"
@@ -159,8 +160,8 @@ static int run_prepare(struct fuse_request *request)
 static int run_usage(struct fuse_request *request)
 {
     request->may_take_long = true;
-    return operation_get_usage(request->server->volume, request->handle->inode,
-                               fuse_request_must_give_up, request, &request->out.usage);
+    return look_at_usage(request->server->volume, request->handle->inode, fuse_request_must_give_up,
+                         request, &request->out.usage);
 }
 
 static int run_map(struct fuse_request *request)

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/memory.h"
 #include "fs/fuse/fuse_caller.h"
+#include "fs/looks/look.h"
 #include "fs/operations/resume.h"
 #include "fs/protocol/peek_request.h"
 
@@ -43,29 +43,29 @@ static int test_lock(struct fuse_request *request, uint64_t inode, struct peek_a
 // An offer of lunvm, whose ID is zero, belongs to no export.
 static ssize_t find_owner(struct volume *volume, uint64_t inode, void *bytes, size_t room)
 {
-    struct disk_claim claim;
-    int result = operation_get_claim(volume, inode, &claim);
-    if (result != 0 || claim.node_id == 0 ||
-        memory_is_zero(claim.export_id, sizeof(claim.export_id)))
+    struct look_status status;
+    const struct disk_claim *claim = &status.claim;
+    int result = look_at_status(volume, inode, &status);
+    if (result != 0 || claim->node_id == 0 || disk_claim_is_offer(claim))
         return result;
-    if (room < sizeof(claim.node_id))
+    if (room < sizeof(claim->node_id))
         return -EFBIG;
-    memcpy(bytes, &claim.node_id, sizeof(claim.node_id));
-    return sizeof(claim.node_id);
+    memcpy(bytes, &claim->node_id, sizeof(claim->node_id));
+    return sizeof(claim->node_id);
 }
 
 // The clocks of two hosts differ, so a write need not move the ctime.
 static ssize_t find_stamp(struct volume *volume, const struct attributes *file, void *bytes,
                           size_t room)
 {
-    struct disk_claim claim = {.node_id = 0};
+    struct look_status status = {.claim.node_id = 0};
     uint64_t stamp = resume_time_ns(file->stat.st_ctim) * 3 + resume_time_ns(file->stat.st_mtim) +
                      (uint64_t)file->stat.st_size;
-    int result = S_ISREG(file->stat.st_mode) ? operation_get_claim(volume, file->inode, &claim) : 0;
+    int result = S_ISREG(file->stat.st_mode) ? look_at_status(volume, file->inode, &status) : 0;
     if (result != 0 || room < sizeof(stamp))
         return result != 0 ? result : -EFBIG;
-    if (claim.node_id != 0 && !disk_claim_is_offer(&claim))
-        memcpy(&stamp, claim.export_id, sizeof(stamp));
+    if (status.claim.node_id != 0 && !disk_claim_is_offer(&status.claim))
+        memcpy(&stamp, status.claim.export_id, sizeof(stamp));
     memcpy(bytes, &stamp, sizeof(stamp));
     return sizeof(stamp);
 }

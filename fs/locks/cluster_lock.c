@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/interruptible.h"
+#include "fs/locks/lock_types.h"
 
 static enum lock_right right_for(enum lock_mode mode)
 {
@@ -47,7 +48,8 @@ int cluster_lock_acquire(struct cluster_lock *lock, enum lock_mode mode, unsigne
         .mode = mode,
         .right = right_needed(mode, flags),
         .is_try = (flags & LOCK_TRY) != 0,
-        .is_interruptible = (flags & LOCK_INTERRUPTIBLE) != 0,
+        .is_interruptible = (flags & (LOCK_INTERRUPTIBLE | LOCK_FOR_LOOK)) != 0,
+        .is_look = (flags & LOCK_FOR_LOOK) != 0,
         .is_kernel_read = (flags & LOCK_FOR_KERNEL_READ) != 0,
         .is_kernel_write = (flags & LOCK_FOR_KERNEL_WRITE) != 0,
     };
@@ -89,6 +91,38 @@ bool lock_table_interrupt(struct lock_table *table, const struct coroutine *coro
             return cluster_lock_interrupt(waiter->lock, coroutine, error);
     }
     return interruptible_end(table->volume, coroutine, error);
+}
+
+static struct lock_waiter *first_look(const struct lock_table *table)
+{
+    struct lock_waiter *waiter;
+    TAILQ_FOREACH (waiter, &table->interruptible, interruptible_link) {
+        if (waiter->is_look)
+            break;
+    }
+    return waiter;
+}
+
+static bool is_look_ahead(const struct cluster_lock *lock)
+{
+    return lock->key.type == LOCK_INODE && lock->state == STATE_REQUESTING &&
+           lock->wanted == RIGHT_SHARED && TAILQ_EMPTY(&lock->waiters);
+}
+
+// In a batch no answer comes, so no lock leaves the table during the walk.
+void lock_table_restart_looks(struct lock_table *table)
+{
+    const struct lock_service_operations *operations = table->service->operations;
+    if (operations->batch_begin != NULL)
+        operations->batch_begin(table->service);
+    for (const struct lock_waiter *waiter; (waiter = first_look(table)) != NULL;)
+        cluster_lock_interrupt(waiter->lock, waiter->coroutine, -ERESTART);
+    for (struct cluster_lock *lock = table->by_cookie; lock != NULL; lock = lock->by_cookie.next) {
+        if (is_look_ahead(lock))
+            cluster_lock_cancel(lock);
+    }
+    if (operations->batch_end != NULL)
+        operations->batch_end(table->service);
 }
 
 void cluster_lock_release(struct cluster_lock *lock, enum lock_mode mode)

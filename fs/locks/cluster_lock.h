@@ -44,6 +44,8 @@ enum {
     // SHARED among this node's coroutines, but the node must have the right to write data in place,
     // which other nodes may have, too.
     LOCK_TO_WRITE_TOGETHER = 1u << 5,
+    // As LOCK_INTERRUPTIBLE, and lock_table_restart_looks ends the wait with -ERESTART.
+    LOCK_FOR_LOOK = 1u << 6,
 };
 
 // The table asks `service` for rights; it becomes the service's client.
@@ -63,6 +65,9 @@ int cluster_lock_acquire(struct cluster_lock *lock, enum lock_mode mode, unsigne
 bool cluster_lock_interrupt(struct cluster_lock *lock, const struct coroutine *waiter, int error);
 // The same by the coroutine alone, and only if it waits with LOCK_INTERRUPTIBLE.
 bool lock_table_interrupt(struct lock_table *table, const struct coroutine *waiter, int error);
+// Another node has stalled, and can answer looks without giving up its locks (rule 140). Ends their
+// waits, and cancels the requests for shared inode locks that were made ahead.
+void lock_table_restart_looks(struct lock_table *table);
 // Ends the hold; the node keeps the right until somebody asks.
 void cluster_lock_release(struct cluster_lock *lock, enum lock_mode mode);
 
@@ -73,6 +78,8 @@ void cluster_lock_give_back(struct cluster_lock *lock);
 struct lock_name cluster_lock_name(const struct cluster_lock *lock);
 // Whether this node's cached cluster mode covers `mode` (held or idle).
 bool cluster_lock_is_cached(const struct cluster_lock *lock, enum lock_mode mode);
+// Whether this node has the lock of that name in any mode.
+bool lock_table_has(const struct lock_table *table, struct lock_name name);
 // Whether this node may write data in place, alone or together with others.
 bool cluster_lock_may_write_data(const struct cluster_lock *lock);
 bool cluster_lock_is_held(const struct cluster_lock *lock, enum lock_mode mode);
@@ -174,3 +181,6 @@ void lock_table_to_text(const struct lock_table *table, struct text *text);
 // Whether another node has asked for a lock that this node should give up and has not yet. It looks
 // at every lock.
 bool lock_table_blocks_others(const struct lock_table *table);
+// When the oldest request that has no answer yet was made, by the boot clock; UINT64_MAX: there is
+// none. Leaves out the locks of open files. It looks at every lock.
+uint64_t lock_table_oldest_request_ns(const struct lock_table *table);

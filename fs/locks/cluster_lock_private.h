@@ -30,7 +30,7 @@ struct lock_waiter {
     enum lock_right right; // that the node must have for it
     int result;
     bool is_try; // another node's or coroutine's hold fails it
-    bool is_interruptible;
+    bool is_interruptible, is_look;
     bool is_kernel_read, is_kernel_write;
     bool is_asleep; // else it is still on its way into the wait
     bool is_done;
@@ -57,6 +57,7 @@ struct cluster_lock {
     enum lock_state state;        // changed by lock_state_apply alone
     enum lock_right right;        // what the cluster granted
     enum lock_right wanted;       // while is_requested: what we asked for
+    uint64_t requested_ns;        // while is_requested: since when
     enum lock_right keep;         // while must_go_down: what we may keep
     bool has_exclusive_holder;    // like shared_holders: holds begin and end within a state
     bool is_idle_linked;          // is in an idle list, which also depends on references

@@ -139,6 +139,14 @@ struct cluster_lock *cluster_lock_get(struct lock_table *table, struct lock_name
     return lock;
 }
 
+bool lock_table_has(const struct lock_table *table, struct lock_name name)
+{
+    const struct lock_key key = {.id = name.id, .type = name.type};
+    struct cluster_lock *lock;
+    HASH_FIND(by_key, table->by_key, &key, sizeof(key), lock);
+    return lock != NULL && lock->right != RIGHT_NONE;
+}
+
 void cluster_lock_give_back(struct cluster_lock *lock)
 {
     bool is_used = has_holders(lock) || !TAILQ_EMPTY(&lock->waiters) || is_changing_mode(lock);

@@ -31,6 +31,8 @@ void cluster_lock_ask(struct cluster_lock *lock, enum lock_right right, bool no_
     CHECK(lock_right_kept(lock->right, right) == lock->right);
     lock_state_apply(&lock->state, ON_REQUEST);
     lock->wanted = right;
+    struct environment *environment = table->volume->environment;
+    lock->requested_ns = environment != NULL ? environment_boot_ns(environment) : 0;
     lock_contention_note_request(lock);
     if (lock->right != RIGHT_NONE) {
         service->operations->convert(service, lock->cookie, right, no_wait);
@@ -316,4 +318,16 @@ bool lock_table_blocks_others(const struct lock_table *table)
             return true;
     }
     return false;
+}
+
+uint64_t lock_table_oldest_request_ns(const struct lock_table *table)
+{
+    uint64_t oldest_ns = UINT64_MAX;
+    for (const struct cluster_lock *lock = table->by_cookie; lock != NULL;
+         lock = lock->by_cookie.next) {
+        if (lock->state == STATE_REQUESTING && lock->requested_ns < oldest_ns &&
+            !lock_type_of((uint32_t)lock->key.type)->is_held_long)
+            oldest_ns = lock->requested_ns;
+    }
+    return oldest_ns;
 }

@@ -8,7 +8,7 @@
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"
 
-// Long enough for the few requests of which one look consists.
+// Long enough for the few requests of which a snapshot or a short read consists.
 static const uint64_t delay_ns = 50000000;
 
 static void arm(struct owned_locks *owned)

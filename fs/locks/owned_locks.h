@@ -2,7 +2,7 @@
 // The node that runs a VM's disk takes its LOCK_INODE back soon after another node has used it, and
 // not only for the guest's next write, when that node may be out of reach:
 //
-//   n1  ls -l: LOCK_INODE SHARED ──────────── released ── the network fails
+//   n1  reads: LOCK_INODE SHARED ──────────── released ── the network fails
 //   n2  EXCLUSIVE ─► SHARED ── 50 ms ── asks ── EXCLUSIVE ────────────────── the guest writes
 #pragma once
 

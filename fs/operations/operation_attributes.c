@@ -12,38 +12,13 @@
 #include "fs/structures/inode_acl.h"
 #include "fs/volume/volume.h"
 
-// Data in the inode, or in pages that the kernel has not written back, has no block. But tar(1) and
-// others take a file without any for one hole, and store none of it.
-static bool may_have_data_without_blocks(const struct inode *inode, const struct open_inode *open,
-                                         off_t size)
-{
-    if (size == 0 || !inode_is_regular(inode))
-        return false;
-    return size <= TREE_VALUE_BYTES_MAX ||
-           (open != NULL &&
-            page_loans_may_be_changed(&open->pages, inode->volume->locks, inode->number));
-}
-
-void operation_fill_attributes(const struct inode *inode, struct attributes *out)
-{
-    const struct open_inode *open = open_inode_find(inode->volume, inode->number);
-    inode_get_attributes(inode, out);
-    if (open != NULL)
-        open_inode_overlay(open, out);
-    if (out->stat.st_blocks == 0 && may_have_data_without_blocks(inode, open, out->stat.st_size))
-        out->stat.st_blocks = 1;
-}
-
 int operation_get_attributes(struct volume *volume, uint64_t number, struct attributes *out)
 {
-    struct inode inode;
-    LOCK_SET(set);
-    int result = live_inode_acquire(&inode, &set, volume, number, LOCK_SHARED);
-    if (result != 0)
-        return result;
-    operation_fill_attributes(&inode, out);
-    live_inode_release(&inode, &set);
-    return 0;
+    struct look_status status;
+    int result = look_at_status(volume, number, &status);
+    if (result == 0)
+        *out = status.attributes;
+    return result;
 }
 
 // --- changing ------------------------------------------------------------------------------------

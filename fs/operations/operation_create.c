@@ -131,18 +131,10 @@ int operation_symlink(struct volume *volume, uint64_t parent, const char *name, 
 
 int operation_read_link(struct volume *volume, uint64_t number, char *target)
 {
-    struct inode inode;
-    LOCK_SET(set);
-    int result = live_inode_acquire(&inode, &set, volume, number, LOCK_SHARED);
-    if (result != 0)
-        return result;
-    if (!S_ISLNK(inode_mode(&inode)))
-        result = -EINVAL;
-    if (result == 0)
-        result = inode_get_inline(&inode, target, FORMAT_SYMLINK_BYTES_MAX);
-    live_inode_release(&inode, &set);
-    if (result < 0)
-        return result;
-    target[result] = '\0';
+    const struct glimpse_question question = {.kind = LOOK_LINK, .inode = number};
+    ssize_t length = look_at(volume, &question, target, FORMAT_SYMLINK_BYTES_MAX);
+    if (length < 0)
+        return (int)length;
+    target[length] = '\0';
     return 0;
 }

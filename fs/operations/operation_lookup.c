@@ -92,7 +92,7 @@ static int load_child_before(struct volume *volume, uint64_t parent, const char 
 {
     struct inode directory;
     struct directory_item item;
-    LOCK_SET(set);
+    struct lock_set set = {.flags = LOCK_FOR_LOOK};
     lock_set_add(&set, lock_name_inode(planned->inode), LOCK_SHARED);
     lock_set_add(&set, lock_name_inode(parent), LOCK_SHARED);
     int result = lock_set_acquire(&set, volume);
@@ -111,16 +111,54 @@ static int load_child_before(struct volume *volume, uint64_t parent, const char 
     return result;
 }
 
+static int look_at_name(struct volume *volume, uint64_t parent, const char *name,
+                        struct directory_item *item)
+{
+    uint8_t bytes[LOOK_ENTRY_BYTES_MAX];
+    const struct glimpse_question question = {.kind = LOOK_NAME, .inode = parent, .name = name};
+    ssize_t length = look_at(volume, &question, bytes, sizeof(bytes));
+    if (length < 0)
+        return length == -ESTALE ? -ENOENT : (int)length;
+    return look_entry_decode(bytes, (size_t)length, item) > 0 ? 0 : -EPROTO;
+}
+
+// Where another node is asked, no lock is held meanwhile. The name is read again last, because the
+// kernel may be allowed to cache it.
+static int look_up_apart(struct volume *volume, uint64_t parent, const char *name,
+                         struct attributes *out)
+{
+    struct directory_item item, again;
+    int result = look_at_name(volume, parent, name, &item);
+    if (result != 0)
+        return result;
+    int found = operation_get_attributes(volume, item.inode, out);
+    if (found != 0 && found != -ESTALE)
+        return found;
+    result = look_at_name(volume, parent, name, &again);
+    if (result != 0)
+        return result;
+    if (again.inode != item.inode || again.generation != item.generation)
+        return PLAN_CHANGED;
+    bool is_same = found == 0 && out->generation == item.generation;
+    return is_same ? 0 : load_child_before(volume, parent, name, &item, out);
+}
+
 static int look_up_once(struct volume *volume, uint64_t parent, const char *name,
                         struct attributes *out)
 {
     struct inode directory;
     struct directory_item item;
-    LOCK_SET(set);
+    struct lock_set set = {.flags = LOCK_FOR_LOOK};
+    if (glimpse_is_due(volume->glimpses, parent))
+        return look_up_apart(volume, parent, name, out);
     int result = operation_acquire_directory(&directory, &set, volume, parent, LOCK_SHARED);
     if (result != 0)
         return result;
     result = directory_lookup(&directory, name, &item);
+    if (result == 0 && glimpse_is_due(volume->glimpses, item.inode)) {
+        live_inode_release(&directory, &set);
+        return look_up_apart(volume, parent, name, out);
+    }
     if (result == 0)
         look_ahead_note_use(volume, LOOK_AHEAD_LOOKUP, parent, inode_size(&directory), item.inode);
     // Locks of inodes are taken in the order of their numbers.
@@ -156,13 +194,13 @@ int operation_lookup(struct volume *volume, uint64_t parent, const char *name,
     int result;
     do {
         result = look_up_once(volume, parent, name, out);
-    } while (result == PLAN_CHANGED);
+    } while (result == PLAN_CHANGED || result == -ERESTART);
     return result;
 }
 
 int operation_lookup_type(struct volume *volume, uint64_t parent, const char *name)
 {
     struct directory_item item;
-    int result = operation_look_up_name(volume, parent, name, &item);
+    int result = look_at_name(volume, parent, name, &item);
     return result != 0 ? result : item.type;
 }

@@ -26,6 +26,18 @@ static int check_type(const struct inode *inode)
     return inode_is_directory(inode) ? -EISDIR : -EINVAL;
 }
 
+// A file that another node writes is opened for reading, and closed, without its lock (rule 140).
+// An inode that a crash of that node would undo cannot be kept open.
+static bool is_alive_elsewhere(struct volume *volume, uint64_t number, uint64_t *generation)
+{
+    struct look_status status;
+    if (look_at_status_elsewhere(volume, number, &status) != 0)
+        return false;
+    *generation = status.attributes.generation;
+    return S_ISREG(status.attributes.stat.st_mode) && status.attributes.stat.st_nlink > 0 &&
+           (status.is_durable || SABOTAGE(glimpse_opens_uncommitted));
+}
+
 static int look_first(struct volume *volume, uint64_t number)
 {
     struct inode inode;
@@ -62,16 +74,32 @@ static int open_held(struct volume *volume, uint64_t number, struct cluster_lock
     return result;
 }
 
-static int open_first(struct volume *volume, uint64_t number, struct open_inode **open)
+// As open_held, unless it returns false.
+static bool open_held_unlocked(struct volume *volume, uint64_t number,
+                               struct cluster_lock *open_lock, struct open_inode **open)
 {
+    uint64_t generation;
+    if (!is_alive_elsewhere(volume, number, &generation) || open_inode_find(volume, number) != NULL)
+        return false;
+    *open = open_inode_new_unlocked(volume, number, generation, open_lock);
+    return true;
+}
+
+static int open_first(struct volume *volume, uint64_t number, bool only_reads,
+                      struct open_inode **open)
+{
+    uint64_t generation;
     bool keeps = false;
-    int result = look_first(volume, number);
+    bool is_elsewhere = only_reads && is_alive_elsewhere(volume, number, &generation);
+    int result = is_elsewhere ? 0 : look_first(volume, number);
     if (result != 0)
         return result;
     struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_open(number));
     result = cluster_lock_acquire(lock, LOCK_SHARED, LOCK_INTERRUPTIBLE);
     if (result == 0) {
-        result = open_held(volume, number, lock, open, &keeps);
+        keeps = is_elsewhere && open_held_unlocked(volume, number, lock, open);
+        if (!keeps)
+            result = open_held(volume, number, lock, open, &keeps);
         if (!keeps)
             cluster_lock_release(lock, LOCK_SHARED);
     }
@@ -80,15 +108,21 @@ static int open_first(struct volume *volume, uint64_t number, struct open_inode 
     return result;
 }
 
-int operation_open_inode(struct volume *volume, uint64_t number, struct open_inode **open)
+static int open_inode(struct volume *volume, uint64_t number, bool only_reads,
+                      struct open_inode **open)
 {
     if (volume_check(volume) != 0)
         return volume_check(volume);
     *open = open_inode_find(volume, number);
     if (*open == NULL)
-        return open_first(volume, number, open);
+        return open_first(volume, number, only_reads, open);
     (*open)->handles++;
     return 0;
+}
+
+int operation_open_inode(struct volume *volume, uint64_t number, struct open_inode **open)
+{
+    return open_inode(volume, number, false, open);
 }
 
 // Whoever wants to write hears who does; the log says which node that is.
@@ -131,7 +165,7 @@ static int truncate_opened(struct volume *volume, uint64_t number)
 int operation_open(struct volume *volume, uint64_t number, int flags, struct open_file **file)
 {
     struct open_inode *open;
-    int result = operation_open_inode(volume, number, &open);
+    int result = open_inode(volume, number, (flags & O_ACCMODE) == O_RDONLY, &open);
     if (result != 0)
         return result;
     *file = open_file_new(open, flags);
@@ -148,6 +182,12 @@ int operation_open(struct volume *volume, uint64_t number, int flags, struct ope
 
 int operation_release(struct volume *volume, struct open_file *file)
 {
-    (void)volume;
-    return open_inode_close(open_file_free(file));
+    uint64_t generation;
+    struct open_inode *open = open_file_free(file);
+    bool is_named = open->handles == 1 && open_inode_is_untouched(open) &&
+                    is_alive_elsewhere(volume, open->number, &generation);
+    if (!is_named || !open_inode_is_untouched(open))
+        return open_inode_close(open);
+    open_inode_close_untouched(open);
+    return 0;
 }

@@ -11,6 +11,8 @@
 #include "fs/files/look_ahead.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
+#include "fs/looks/look.h"
+#include "fs/looks/look_inode.h"
 #include "fs/operations/operation.h"
 #include "fs/structures/directory.h"
 #include "fs/structures/inode.h"
@@ -23,9 +25,6 @@ enum { OPERATION_LINKS_MAX = INT32_MAX };
 
 // An answer of a plan's second look: things have changed since the first, plan again.
 enum { PLAN_CHANGED = 1 };
-
-// What stat(2) shows of a loaded inode, with what is newer in memory.
-void operation_fill_attributes(const struct inode *inode, struct attributes *out);
 
 // A directory in which a name is looked for or changed: as live_inode_acquire, but -ENOENT if it is
 // gone (a removed directory has no names), -ENOTDIR if it is none.

@@ -133,25 +133,7 @@ ssize_t operation_read(struct volume *volume, struct open_file *file, uint64_t o
     return result;
 }
 
-// -EAGAIN: the file must be opened, which costs one more cluster lock.
-static ssize_t read_unopened(struct inode *inode, void *buffer, size_t capacity)
-{
-    if (!inode_is_regular(inode))
-        return -EINVAL;
-    uint64_t size = inode_size(inode);
-    if (size > capacity)
-        return -EFBIG;
-    if (open_inode_find(inode->volume, inode->number) != NULL)
-        return -EAGAIN;
-    if (size == 0)
-        return 0;
-    int result = file_is_inline(inode);
-    if (result != 1)
-        return result == 0 ? -EAGAIN : result;
-    result = file_inline_read(inode, 0, buffer, size);
-    return result != 0 ? result : (ssize_t)size;
-}
-
+// This costs one more cluster lock than the content of an inode.
 static ssize_t read_opened(struct volume *volume, uint64_t number, void *buffer, size_t capacity)
 {
     struct open_file *file;
@@ -170,13 +152,8 @@ static ssize_t read_opened(struct volume *volume, uint64_t number, void *buffer,
 
 ssize_t operation_read_whole(struct volume *volume, uint64_t number, void *buffer, size_t capacity)
 {
-    struct inode inode;
-    LOCK_SET(set);
-    ssize_t result = live_inode_acquire(&inode, &set, volume, number, LOCK_SHARED);
-    if (result != 0)
-        return result;
-    result = read_unopened(&inode, buffer, capacity);
-    live_inode_release(&inode, &set);
+    const struct glimpse_question question = {.kind = LOOK_CONTENT, .inode = number};
+    ssize_t result = look_at(volume, &question, buffer, capacity);
     return result == -EAGAIN ? read_opened(volume, number, buffer, capacity) : result;
 }
 

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/files/look_ahead.h"
@@ -11,12 +10,7 @@
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
-enum { BATCH_ENTRIES = 64 };
-
-struct batch {
-    struct directory_item items[BATCH_ENTRIES];
-    size_t count;
-};
+enum { BATCH_BYTES = 16 * LOOK_ENTRY_BYTES_MAX };
 
 struct listing {
     struct volume *volume;
@@ -25,29 +19,6 @@ struct listing {
     bool (*emit)(void *context, const struct directory_entry *entry);
     void *context;
 };
-
-static bool collect(void *context, const struct directory_item *item)
-{
-    struct batch *batch = context;
-    if (batch->count == BATCH_ENTRIES)
-        return false;
-    batch->items[batch->count++] = *item;
-    return true;
-}
-
-static int fill_batch(const struct listing *listing, struct batch *batch)
-{
-    struct inode directory;
-    LOCK_SET(set);
-    batch->count = 0;
-    int result = operation_acquire_directory(&directory, &set, listing->volume, listing->directory,
-                                             LOCK_SHARED);
-    if (result != 0)
-        return result;
-    result = directory_iterate(&directory, listing->cursor, collect, batch);
-    live_inode_release(&directory, &set);
-    return result == -ENOENT ? 0 : result;
-}
 
 struct numbers {
     uint64_t inodes[LOOK_AHEAD_MAX];
@@ -76,7 +47,9 @@ void operation_look_ahead(struct volume *volume, enum look_ahead_use use, uint64
         return;
     CLEANUP_FREE struct numbers *numbers = memory_new(sizeof(*numbers));
     numbers->cursor = listing->series[use].cursor;
-    if (operation_acquire_directory(&directory, &set, volume, number, LOCK_SHARED) != 0)
+    set.flags = LOCK_FOR_LOOK;
+    if (glimpse_is_due(volume->glimpses, number) ||
+        operation_acquire_directory(&directory, &set, volume, number, LOCK_SHARED) != 0)
         return;
     directory_iterate(&directory, numbers->cursor, collect_number, numbers);
     live_inode_release(&directory, &set);
@@ -101,17 +74,23 @@ static bool hand_out(struct listing *listing, const struct directory_item *item)
     return true;
 }
 
-static int list(struct listing *listing, struct batch *batch)
+static int list(struct listing *listing, uint8_t batch[static BATCH_BYTES])
 {
-    int result = fill_batch(listing, batch);
-    while (result == 0 && batch->count > 0) {
-        for (size_t i = 0; i < batch->count; i++) {
-            if (!hand_out(listing, &batch->items[i]))
+    struct directory_item item;
+    for (;;) {
+        const struct glimpse_question question = {
+            .kind = LOOK_ENTRIES, .inode = listing->directory, .argument = listing->cursor};
+        ssize_t length = look_at(listing->volume, &question, batch, BATCH_BYTES);
+        if (length <= 0)
+            return length == -ESTALE ? -ENOENT : (int)length;
+        for (size_t at = 0, taken; at < (size_t)length; at += taken) {
+            taken = look_entry_decode(batch + at, (size_t)length - at, &item);
+            if (taken == 0)
+                return -EPROTO;
+            if (!hand_out(listing, &item))
                 return 0;
         }
-        result = fill_batch(listing, batch);
     }
-    return result;
 }
 
 int operation_read_directory(struct volume *volume, uint64_t number, uint64_t cursor,
@@ -120,11 +99,8 @@ int operation_read_directory(struct volume *volume, uint64_t number, uint64_t cu
                              void *context)
 {
     struct listing listing = {volume, number, cursor, emit, context};
-    struct batch *batch = malloc(sizeof(*batch));
-    CHECK(batch != NULL);
+    CLEANUP_FREE uint8_t *batch = memory_resize(NULL, BATCH_BYTES, 1);
     if (kind == LIST_NAMES_AHEAD)
         look_ahead_note_listing(volume, number, cursor);
-    int result = list(&listing, batch);
-    free(batch);
-    return result;
+    return list(&listing, batch);
 }

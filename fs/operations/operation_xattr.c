@@ -10,27 +10,16 @@
 ssize_t operation_get_xattr(struct volume *volume, uint64_t number, const char *name, void *value,
                             size_t size)
 {
-    struct inode inode;
-    LOCK_SET(set);
-    ssize_t result = live_inode_acquire(&inode, &set, volume, number, LOCK_SHARED);
-    if (result != 0)
-        return result;
-    result = xattr_get(&inode, name, value, size);
-    live_inode_release(&inode, &set);
-    return result;
+    const struct glimpse_question question = {.kind = LOOK_XATTR, .inode = number, .name = name};
+    return look_at(volume, &question, value, size);
 }
 
 ssize_t operation_list_xattr(struct volume *volume, uint64_t number, bool with_trusted, char *names,
                              size_t size)
 {
-    struct inode inode;
-    LOCK_SET(set);
-    ssize_t result = live_inode_acquire(&inode, &set, volume, number, LOCK_SHARED);
-    if (result != 0)
-        return result;
-    result = xattr_list(&inode, with_trusted, names, size);
-    live_inode_release(&inode, &set);
-    return result;
+    const struct glimpse_question question = {
+        .kind = LOOK_XATTRS, .inode = number, .argument = with_trusted};
+    return look_at(volume, &question, names, size);
 }
 
 struct xattr_change {

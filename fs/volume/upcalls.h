@@ -11,6 +11,7 @@
 
 struct allocator;
 struct cache;
+struct glimpses;
 struct inode_table;
 struct journal_handle;
 struct lock_hooks;
@@ -24,6 +25,7 @@ struct volume_luns;
 struct volume_upcalls {
     // From the volume: the mount has failed, or another node has changed the superblock.
     void (*lock_table_fail)(struct lock_table *table, int error);
+    void (*glimpses_fail)(struct glimpses *glimpses);
     void (*cache_grow)(struct cache *cache, uint64_t block_count);
     void (*allocator_grow)(struct allocator *allocator, uint32_t ag_count);
     void (*volume_luns_look)(struct volume_luns *luns);

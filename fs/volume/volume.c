@@ -119,6 +119,8 @@ void volume_fail(struct volume *volume, int error, const char *where)
         journal_stop(volume->journal, error);
     if (volume->locks != NULL)
         volume->upcalls->lock_table_fail(volume->locks, error);
+    if (volume->locks != NULL && volume->glimpses != NULL)
+        volume->upcalls->glimpses_fail(volume->glimpses);
     if (volume->failed != NULL)
         volume->failed(volume->context, error);
 }

@@ -26,6 +26,7 @@ struct borrower;
 struct cache;
 struct freeze;
 struct freeze_gate;
+struct glimpses;
 struct damage;
 struct inode_table;
 struct journal;
@@ -81,6 +82,7 @@ struct volume {
     struct damage *damage;
     struct journal *journal; // NULL when read-only
     struct lock_table *locks;
+    struct glimpses *glimpses; // the cluster's; NULL: there is none
     struct allocator *allocator;
     struct inode_table *inodes;
     struct freeze *freeze;

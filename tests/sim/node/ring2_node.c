@@ -15,6 +15,7 @@
 #include "fs/admin/volume_start.h"
 #include "fs/files/live_inode.h"
 #include "fs/locks/dlm_service.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
 #include "journal/journal.h"
@@ -116,7 +117,8 @@ struct frame {
 static void deliver(struct world_event *event)
 {
     struct frame *frame = (struct frame *)event;
-    if (frame->to->locks != NULL)
+    if (frame->to->locks != NULL &&
+        !glimpses_receive(frame->to->volume->glimpses, frame->from, frame->bytes, frame->length))
         dlm_service_frame(frame->to->locks, frame->from, frame->bytes, frame->length);
     free(frame);
 }
@@ -154,6 +156,16 @@ static struct dlm_service *new_locks(struct ring2_node *node, unsigned count)
         view.members[i] = (struct dlm_node){i + 1, 1};
     dlm_service_view(locks, &view);
     return locks;
+}
+
+static struct glimpses *new_glimpses(struct ring2_node *node, unsigned count)
+{
+    struct dlm_node peers[RING2_NODES_AT_ONCE];
+    struct glimpses *glimpses = glimpses_new(node->volume, send_frame, node);
+    for (unsigned i = 1; i < count; i++)
+        peers[i - 1] = (struct dlm_node){(node->slot + i) % count + 1, 1};
+    glimpses_set_peers(glimpses, peers, count - 1);
+    return glimpses;
 }
 
 // --- mounting ------------------------------------------------------------------------------------
@@ -245,8 +257,10 @@ void ring2_scrub(struct ring2_node *node, uint64_t blocks_per_second)
 
 static void free_volume(struct ring2_node *node)
 {
-    if (node->volume != NULL)
+    if (node->volume != NULL) {
+        glimpses_free(node->volume->glimpses);
         volume_free(node->volume);
+    }
     if (node->locks != NULL)
         dlm_service_free(node->locks);
     node->volume = NULL;
@@ -272,6 +286,8 @@ static int start(const struct mounting *mounting)
         return result;
     for (unsigned i = 0; i < mounting->count; i++)
         nodes[i].locks = new_locks(&nodes[i], mounting->count);
+    for (unsigned i = 0; mounting->count > 1 && i < mounting->count; i++)
+        nodes[i].volume->glimpses = new_glimpses(&nodes[i], mounting->count);
     for (unsigned i = 0; result == 0 && i < mounting->count; i++) {
         result = volume_start(nodes[i].volume, i, 1, dlm_service_locks(nodes[i].locks));
         nodes[i].is_mounted = result == 0;

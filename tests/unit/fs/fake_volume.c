@@ -15,6 +15,7 @@
 #include "fs/files/live_inode.h"
 #include "fs/files/open_file.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/looks/look.h"
 #include "fs/operations/claim_exchange.h"
 #include "fs/operations/claim_request.h"
 #include "fs/operations/clone_group.h"
@@ -459,8 +460,8 @@ int operation_clone(struct volume *volume, uint64_t from, struct open_file *to)
     return -EOPNOTSUPP;
 }
 
-int operation_get_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(void *context),
-                        void *context, struct file_usage *usage)
+int look_at_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(void *context),
+                  void *context, struct file_usage *usage)
 {
     (void)volume, (void)inode, (void)must_give_up, (void)context;
     *usage = (struct file_usage){0, 0};
@@ -598,6 +599,12 @@ int operation_get_claim(struct volume *volume, uint64_t inode, struct disk_claim
     (void)volume, (void)inode;
     *claim = (struct disk_claim){.node_id = 0};
     return 0;
+}
+
+int look_at_status(struct volume *volume, uint64_t inode, struct look_status *status)
+{
+    *status = (struct look_status){.is_durable = true};
+    return operation_get_attributes(volume, inode, &status->attributes);
 }
 
 off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset, int whence)

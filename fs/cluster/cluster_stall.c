@@ -27,6 +27,7 @@ enum {
     STALL_REPORT_MAGIC = 0x4c54534c,   // "LSTL"
     STALL_REPORT_BLOCKING = 1 << 0,    // another node waits for something that needs the LUN here
     STALL_REPORT_FURTHER_LUN = 1 << 1, // the stalled LUN is not the one with the heartbeats
+    STALL_REPORT_ONLY_LOCKS = 1 << 2,  // it blocks others only by locks that they have asked for
 };
 
 static const uint64_t report_life_ns_min = 2000000000;
@@ -65,8 +66,9 @@ static void report(struct cluster *cluster, const struct membership_view *view, 
         cluster->locks_scanned_ns = now_ns;
         cluster->locks_block_others = locks != NULL && lock_table_blocks_others(locks);
     }
-    bool is_blocking = cluster->locks_block_others || has_cluster_task(cluster, view);
-    uint32_t flags = (is_blocking ? STALL_REPORT_BLOCKING : 0) |
+    bool has_task = has_cluster_task(cluster, view);
+    uint32_t flags = (has_task || cluster->locks_block_others ? STALL_REPORT_BLOCKING : 0) |
+                     (has_task ? 0 : STALL_REPORT_ONLY_LOCKS) |
                      (lacks_further_lun(cluster) ? STALL_REPORT_FURTHER_LUN : 0);
     const struct stall_report_wire wire = {le32_make(STALL_REPORT_MAGIC), le32_make(flags)};
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
@@ -93,6 +95,27 @@ void cluster_stall_tick(struct cluster *cluster)
 
 // --- another member is -----------------------------------------------------------------------
 
+static void note_own_requests(struct cluster *cluster, uint64_t now_ns)
+{
+    const struct lock_table *locks = cluster->config.volume->locks;
+    if (cluster->requests_scanned_ns != 0 &&
+        now_ns < cluster->requests_scanned_ns + lock_scan_period_ns)
+        return;
+    cluster->requests_scanned_ns = now_ns;
+    cluster->oldest_request_ns = locks != NULL ? lock_table_oldest_request_ns(locks) : UINT64_MAX;
+}
+
+// Since when the peer has blocked this node, or 0. A callback stays with the holder of a lock after
+// the request was cancelled, so a lock counts only on a node that is still waiting (rule 140).
+static uint64_t blocked_since_ns(const struct cluster *cluster, const struct cluster_peer *peer)
+{
+    if (peer->blocking_since_ns == 0 || !peer->blocks_only_locks)
+        return peer->blocking_since_ns;
+    if (cluster->oldest_request_ns > cluster->requests_scanned_ns - report_gap_ns)
+        return 0;
+    return later(peer->blocking_since_ns, cluster->oldest_request_ns);
+}
+
 bool cluster_stall_take_report(struct cluster *cluster, struct dlm_node from, const uint8_t *bytes,
                                size_t length)
 {
@@ -111,7 +134,10 @@ bool cluster_stall_take_report(struct cluster *cluster, struct dlm_node from, co
         peer->blocking_since_ns = 0;
     else if (peer->blocking_since_ns == 0)
         peer->blocking_since_ns = peer->stall_reported_ns;
+    peer->blocks_only_locks = (le32_get(wire.flags) & STALL_REPORT_ONLY_LOCKS) != 0;
     glimpses_note_stall(cluster->config.volume->glimpses, from);
+    if (peer->blocking_since_ns != 0)
+        note_own_requests(cluster, peer->stall_reported_ns);
     return true;
 }
 
@@ -146,7 +172,7 @@ static void set_stalled(struct cluster *cluster, struct cluster_peer *peer, bool
 static uint64_t grace_end_ns(const struct cluster *cluster, const struct cluster_peer *peer)
 {
     uint64_t own_outage_ns = later(cluster->cannot_judge_ns, cluster->lacked_lun_ns);
-    return later(peer->blocking_since_ns, own_outage_ns) + cluster->config.stall_grace_ns;
+    return later(blocked_since_ns(cluster, peer), own_outage_ns) + cluster->config.stall_grace_ns;
 }
 
 bool cluster_stall_may_judge(struct cluster *cluster, uint64_t now_ns)
@@ -183,8 +209,8 @@ const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *pe
         read_ns > peer->stall_reported_ns + later(lease_ns, report_life_ns_min))
         return "its heartbeat has stopped";
     set_stalled(cluster, peer, true);
-    if (peer->blocking_since_ns == 0 || peer->stall_reported_ns < grace_end_ns(cluster, peer) ||
-        SABOTAGE(stall_grace_endless))
+    if (blocked_since_ns(cluster, peer) == 0 ||
+        peer->stall_reported_ns < grace_end_ns(cluster, peer) || SABOTAGE(stall_grace_endless))
         return NULL;
     return "it cannot reach the LUN and has blocked other nodes for stall-grace";
 }
@@ -213,7 +239,7 @@ void cluster_stall_to_text(const struct cluster *cluster, struct text *text)
         return; // no grace period runs on this node
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
         const struct cluster_peer *peer = &cluster->peers[i];
-        if (!peer->is_in_view || !peer->is_stalled || peer->blocking_since_ns == 0)
+        if (!peer->is_in_view || !peer->is_stalled || blocked_since_ns(cluster, peer) == 0)
             continue;
         uint64_t end_ns = later(grace_end_ns(cluster, peer), now_ns);
         text_add(text, "waiting for %s, which cannot reach the LUN: it is fenced in %llu s\n",

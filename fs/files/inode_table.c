@@ -25,6 +25,7 @@
 #include "fs/lanes/pass_pool.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/owned_locks.h"
 #include "fs/structures/inode.h"
@@ -281,6 +282,9 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     struct open_inode *open = open_inode_find(volume, cluster_lock_name(lock).id);
     if (open == NULL)
         return;
+    if (glimpses_is_written_here(volume->glimpses, open->number))
+        log_debug(volume->log, "inode %llu is open for writing, and its lock is being taken away",
+                  (unsigned long long)open->number);
     bool was_published = pass_is_published(&open->pass);
     open_inode_get(open);
     open_inode_drain(open);
@@ -331,8 +335,29 @@ static struct open_inode *leave_for_next(struct open_inode *open, size_t seen)
     return next;
 }
 
+// Storing the time would take the lock from the file's other writers, and one of them may be unable
+// to release it. They are told the time instead, and it is stored at the close (rule 141).
+static bool postpones_time(struct open_inode *open)
+{
+    struct volume *volume = open->volume;
+    if (open_inode_has_unmapped(open) || SABOTAGE(glimpse_stores_time) ||
+        !glimpses_is_written_elsewhere(volume->glimpses, open->number) ||
+        !glimpses_is_written_here(volume->glimpses, open->number))
+        return false;
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_inode(open->number));
+    bool is_together =
+        cluster_lock_may_write_data(lock) && !cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+    if (!is_together)
+        return false;
+    glimpses_announce(volume->glimpses, open->number, atomic_load(&open->pass.modified_ns));
+    open_inode_note_rivals(open);
+    inode_table_note_dirty(open->table);
+    return true;
+}
+
 // In the order of the table: what is added meanwhile is the next round's.
-int inode_table_flush_all(struct inode_table *table)
+static int flush_open_inodes(struct inode_table *table, bool is_background)
 {
     struct open_inode *open, *next;
     size_t seen = 0;
@@ -345,7 +370,7 @@ int inode_table_flush_all(struct inode_table *table)
         // First writes of I/O threads do not arm the timer, so it runs as long as there are offers.
         if (!open_inode_is_dirty(open))
             write_offers_end(open);
-        if (open_inode_is_dirty(open))
+        if (open_inode_is_dirty(open) && !(is_background && postpones_time(open)))
             result = open_inode_flush_unlocked(open);
         if (write_offers_exist(open))
             inode_table_note_dirty(table);
@@ -354,6 +379,11 @@ int inode_table_flush_all(struct inode_table *table)
         next = leave_for_next(open, seen++);
     }
     return first_error;
+}
+
+int inode_table_flush_all(struct inode_table *table)
+{
+    return flush_open_inodes(table, false);
 }
 
 static void end_copies(struct open_inode *open)
@@ -484,7 +514,7 @@ bool inode_table_return_unused(struct inode_table *table)
 static void flush_in_background(void *argument)
 {
     struct inode_table *table = argument;
-    inode_table_flush_all(table);
+    flush_open_inodes(table, true);
     while (pass_pool_sweep(&table->pass_pool, 0))
         coroutine_pause(table->volume->scheduler);
     return_past_blocks(table);

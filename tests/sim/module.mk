@@ -110,6 +110,7 @@ ifneq ($(SABOTAGE),)
 TEST_PROGRAMS += tests/sabotage-handoff
 tests/sabotage-handoff_SOURCES   := tests/sim/mutation/sabotage_handoff.c tests/sim/mutation/sabotage_hunt.c tests/sim/mutation/sabotage_switch.c \
                                     tests/sim/node/handoff_races.c tests/sim/node/handoff_world.c tests/sim/node/ring2_fsck.c \
+                                    tests/sim/looks/look_stories.c \
                                     tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c \
                                     tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c
 tests/sabotage-handoff_LIBRARIES := $(tests/sabotage-export_LIBRARIES)

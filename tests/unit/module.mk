@@ -429,6 +429,12 @@ tests/unit/test_operation_protection_SOURCES   := tests/unit/fs/operations/test_
 tests/unit/test_operation_protection_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_protection_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_looks
+tests/unit/test_looks_SOURCES   := tests/unit/fs/operations/test_looks.c tests/sim/looks/look_stories.c \
+                                   tests/sim/node/handoff_world.c $(OPERATION_WORLD)
+tests/unit/test_looks_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_looks_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_handoff
 tests/unit/test_handoff_SOURCES   := tests/unit/fs/operations/test_handoff.c tests/sim/node/handoff_races.c \
                                      tests/sim/node/handoff_world.c $(OPERATION_WORLD)

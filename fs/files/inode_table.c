@@ -282,7 +282,7 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     struct open_inode *open = open_inode_find(volume, cluster_lock_name(lock).id);
     if (open == NULL)
         return;
-    if (glimpses_is_written_here(volume->glimpses, open->number))
+    if (open->keeps_claim || open->writing_handles > 0)
         log_debug(volume->log, "inode %llu is open for writing, and its lock is being taken away",
                   (unsigned long long)open->number);
     bool was_published = pass_is_published(&open->pass);

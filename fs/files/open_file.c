@@ -9,22 +9,24 @@
 #include "fs/locks/glimpse/glimpse.h"
 #include "fs/volume/volume.h"
 
+static bool can_write(int flags)
+{
+    return (flags & O_ACCMODE) != O_RDONLY;
+}
+
 struct open_file *open_file_new(struct open_inode *inode, int flags)
 {
     struct open_file *file = malloc(sizeof(*file));
     CHECK(file != NULL && inode->handles > 0);
-    *file = (struct open_file){.inode = inode, .flags = flags};
-    file->is_writer = (flags & O_ACCMODE) != O_RDONLY;
-    if (file->is_writer)
-        glimpses_add_writer(inode->volume->glimpses, inode->number);
+    *file = (struct open_file){.inode = inode, .flags = O_RDONLY};
+    open_file_set_flags(file, flags);
     return file;
 }
 
 struct open_inode *open_file_free(struct open_file *file)
 {
     struct open_inode *inode = file->inode;
-    if (file->is_writer)
-        glimpses_remove_writer(inode->volume->glimpses, inode->number);
+    open_file_set_flags(file, O_RDONLY);
     free(file);
     return inode;
 }
@@ -36,5 +38,16 @@ struct pass *open_file_pass(struct open_file *file)
 
 void open_file_set_flags(struct open_file *file, int flags)
 {
+    const struct open_inode *open = file->inode;
+    bool could_write = can_write(file->flags);
     file->flags = flags;
+    if (could_write == can_write(flags))
+        return;
+    if (could_write) {
+        glimpses_remove_writer(open->volume->glimpses, open->number);
+        return;
+    }
+    glimpses_add_writer(open->volume->glimpses, open->number);
+    if (open->keeps_claim)
+        glimpses_announce(open->volume->glimpses, open->number, 0);
 }

@@ -11,7 +11,6 @@ struct pass;
 struct open_file {
     struct open_inode *inode;
     int flags;            // open(2)'s
-    bool is_writer;       // as it was opened
     bool is_impatient;    // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
     bool writes_whole;    // a write of up to 1 MiB fails rather than being short
     bool has_allocated;   // or may have: it has asked the core for a write or for space
@@ -25,5 +24,6 @@ struct open_inode *open_file_free(struct open_file *file);
 
 // For lanes: valid, and the same for all handles of an inode, until the handle is released.
 struct pass *open_file_pass(struct open_file *file);
-// The flags that fcntl(F_SETFL) may change: O_APPEND counts at the next write.
+// The flags that fcntl(F_SETFL) may change: O_APPEND counts at the next write. An export and a
+// resumed descriptor also get their access mode this way.
 void open_file_set_flags(struct open_file *file, int flags);

@@ -143,7 +143,6 @@ static int take(struct open_inode *open, struct inode *inode, struct claim_wish 
         result = wish->resumes ? receipts_redeem(open, inode, wish->ring)
                                : open_inode_flush(open, inode);
     open->keeps_claim = result == 0;
-    glimpses_announce(open->volume->glimpses, open->number, 0);
     return result != 0 ? result : open_inode_publish(open, inode, 0, 0);
 }
 

@@ -182,5 +182,5 @@ void lock_table_to_text(const struct lock_table *table, struct text *text);
 // at every lock.
 bool lock_table_blocks_others(const struct lock_table *table);
 // When the oldest request that has no answer yet was made, by the boot clock; UINT64_MAX: there is
-// none. Leaves out the locks of open files. It looks at every lock.
+// none. Leaves out the waits for the close of a file. It looks at every lock.
 uint64_t lock_table_oldest_request_ns(const struct lock_table *table);

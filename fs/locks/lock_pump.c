@@ -325,8 +325,9 @@ uint64_t lock_table_oldest_request_ns(const struct lock_table *table)
     uint64_t oldest_ns = UINT64_MAX;
     for (const struct cluster_lock *lock = table->by_cookie; lock != NULL;
          lock = lock->by_cookie.next) {
-        if (lock->state == STATE_REQUESTING && lock->requested_ns < oldest_ns &&
-            !lock_type_of((uint32_t)lock->key.type)->is_held_long)
+        bool awaits_close =
+            lock->wanted == RIGHT_EXCLUSIVE && lock_type_of((uint32_t)lock->key.type)->is_held_long;
+        if (lock->state == STATE_REQUESTING && lock->requested_ns < oldest_ns && !awaits_close)
             oldest_ns = lock->requested_ns;
     }
     return oldest_ns;

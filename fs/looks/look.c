@@ -81,9 +81,10 @@ int look_at_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(vo
                   void *context, struct file_usage *usage)
 {
     struct look_usage_wire wire = {0};
-    ssize_t result =
-        look_elsewhere(volume, &(struct glimpse_question){.kind = LOOK_USAGE, .inode = inode},
-                       &(struct glimpse_answer){.bytes = &wire, .room = sizeof(wire)});
+    ssize_t result = look_elsewhere(
+        volume,
+        &(struct glimpse_question){.kind = LOOK_USAGE, .inode = inode, .outlasts_stall = true},
+        &(struct glimpse_answer){.bytes = &wire, .room = sizeof(wire)});
     if (result == GLIMPSE_DECLINED)
         return operation_get_usage(volume, inode, must_give_up, context, usage);
     *usage = (struct file_usage){le64_get(wire.exclusive_blocks), le64_get(wire.shared_blocks)};

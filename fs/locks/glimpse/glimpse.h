@@ -34,7 +34,8 @@ struct glimpse_question {
     uint16_t kind;
     uint64_t inode;
     uint64_t argument;
-    const char *name; // may be NULL; never NULL for the node that answers
+    const char *name;    // may be NULL; never NULL for the node that answers
+    bool outlasts_stall; // no open or write begins with it, so it waits for a stalled writer
 };
 
 // `room` 0 asks for the length alone.
@@ -92,6 +93,6 @@ uint64_t glimpses_modified_ns(const struct glimpses *glimpses, uint64_t inode);
 bool glimpse_is_due(const struct glimpses *glimpses, uint64_t inode);
 // The server's result, or -EINTR. GLIMPSE_DECLINED also if no question is due, or is no longer due
 // when the answer comes, so that nothing is cached on the strength of an answer. Waits for a writer
-// as long as it is a member, and for another peer one second. The caller holds no lock.
+// while that is a member and reaches the LUN, and else for one second. The caller holds no lock.
 ssize_t glimpse_ask(struct glimpses *glimpses, const struct glimpse_question *question,
                     struct glimpse_answer *answer);

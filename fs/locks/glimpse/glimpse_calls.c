@@ -9,7 +9,8 @@
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"
 
-// A stalled peer is only a guess. It may also be cut off, or need a block from the LUN.
+// A stalled peer may need a block from the LUN, or be cut off too. The look may be part of an open,
+// so it then takes the lock, and with it starts the countdown of rule 49.
 static const uint64_t patience_ns = 1000000000;
 
 struct glimpse_call {
@@ -17,11 +18,25 @@ struct glimpse_call {
     LIST_ENTRY(glimpse_call) link;
     struct glimpses *glimpses;
     uint64_t id;
-    uint64_t peers; // that have not declined yet
+    uint64_t peers;   // that have not declined yet
+    uint64_t writers; // those of them that are waited for while they can reach the LUN
     struct glimpse_answer *answer;
     ssize_t result;
     struct wait_queue ended;
 };
+
+static uint64_t stalled_peers(const struct glimpses *glimpses)
+{
+    uint64_t stalled = 0;
+    if (glimpses->any_stalled_until_ns == 0)
+        return 0;
+    uint64_t now_ns = environment_boot_ns(glimpses->volume->environment);
+    if (glimpses->any_stalled_until_ns <= now_ns)
+        return 0;
+    for (unsigned i = 0; i < DLM_NODES_MAX; i++)
+        stalled |= glimpses->stalled_until_ns[i] > now_ns ? glimpse_peer_bit(i) : 0;
+    return stalled & glimpses->peer_set;
+}
 
 static void end(struct glimpse_call *call, ssize_t result)
 {
@@ -36,9 +51,19 @@ static void decline(struct glimpse_call *call, uint64_t peers)
         end(call, GLIMPSE_DECLINED);
 }
 
+static void arm(struct glimpse_call *call)
+{
+    struct environment *environment = call->glimpses->volume->environment;
+    environment_timer_arm(environment, &call->deadline,
+                          environment_boot_ns(environment) + patience_ns);
+}
+
 static void on_deadline(struct environment_timer *timer)
 {
-    decline((struct glimpse_call *)timer, UINT64_MAX);
+    struct glimpse_call *call = (struct glimpse_call *)timer;
+    decline(call, ~call->writers | stalled_peers(call->glimpses));
+    if (call->peers != 0)
+        arm(call);
 }
 
 void glimpse_calls_decline(struct glimpses *glimpses, uint64_t peers)
@@ -83,7 +108,7 @@ void glimpse_calls_receive(struct glimpses *glimpses, unsigned peer,
 }
 
 // All of `peers` are asked at once, so that one that is silent does not hide another's answer.
-static ssize_t call_peers(struct glimpses *glimpses, uint64_t peers, bool is_patient,
+static ssize_t call_peers(struct glimpses *glimpses, uint64_t peers, uint64_t writers,
                           const struct glimpse_question *question, struct glimpse_answer *answer)
 {
     struct environment *environment = glimpses->volume->environment;
@@ -91,6 +116,7 @@ static ssize_t call_peers(struct glimpses *glimpses, uint64_t peers, bool is_pat
                                 .glimpses = glimpses,
                                 .id = ++glimpses->last_id,
                                 .peers = peers,
+                                .writers = writers,
                                 .answer = answer};
     const struct glimpse_frame frame = {
         .type = GLIMPSE_FRAME_QUESTION,
@@ -106,9 +132,8 @@ static ssize_t call_peers(struct glimpses *glimpses, uint64_t peers, bool is_pat
         return GLIMPSE_DECLINED;
     wait_queue_init(&call.ended);
     LIST_INSERT_HEAD(&glimpses->calls, &call, link);
-    if (!is_patient)
-        environment_timer_arm(environment, &call.deadline,
-                              environment_boot_ns(environment) + patience_ns);
+    if (!question->outlasts_stall || writers == 0)
+        arm(&call);
     glimpses_send(glimpses, peers, &frame);
     int error = 0;
     while (call.peers != 0 && error == 0)
@@ -118,29 +143,22 @@ static ssize_t call_peers(struct glimpses *glimpses, uint64_t peers, bool is_pat
     return error != 0 ? error : call.result;
 }
 
-static uint64_t stalled_peers(const struct glimpses *glimpses)
-{
-    uint64_t stalled = 0;
-    if (glimpses->any_stalled_until_ns == 0)
-        return 0;
-    uint64_t now_ns = environment_boot_ns(glimpses->volume->environment);
-    if (glimpses->any_stalled_until_ns <= now_ns)
-        return 0;
-    for (unsigned i = 0; i < DLM_NODES_MAX; i++)
-        stalled |= glimpses->stalled_until_ns[i] > now_ns ? glimpse_peer_bit(i) : 0;
-    return stalled & glimpses->peer_set;
-}
-
 static bool may_ask(const struct glimpses *glimpses, uint64_t inode)
 {
     return volume_check(glimpses->volume) == 0 &&
            !lock_table_has(glimpses->volume->locks, lock_name_inode(inode));
 }
 
+// A node that writes the file itself is about to need the lock.
+static uint64_t writers_to_ask(const struct glimpses *glimpses, uint64_t inode)
+{
+    uint64_t writers = glimpse_writers_of(glimpses, inode);
+    return writers != 0 && !glimpses_is_written_here(glimpses, inode) ? writers : 0;
+}
+
 bool glimpse_is_due(const struct glimpses *glimpses, uint64_t inode)
 {
-    return glimpses != NULL &&
-           (glimpse_writers_of(glimpses, inode) | stalled_peers(glimpses)) != 0 &&
+    return glimpses != NULL && (writers_to_ask(glimpses, inode) | stalled_peers(glimpses)) != 0 &&
            may_ask(glimpses, inode);
 }
 
@@ -149,9 +167,9 @@ ssize_t glimpse_ask(struct glimpses *glimpses, const struct glimpse_question *qu
 {
     if (!glimpse_is_due(glimpses, question->inode))
         return GLIMPSE_DECLINED;
-    uint64_t writers = glimpse_writers_of(glimpses, question->inode);
-    ssize_t result = call_peers(glimpses, writers, true, question, answer);
+    uint64_t writers = writers_to_ask(glimpses, question->inode);
+    ssize_t result = call_peers(glimpses, writers, writers, question, answer);
     if (result == GLIMPSE_DECLINED && may_ask(glimpses, question->inode))
-        result = call_peers(glimpses, stalled_peers(glimpses) & ~writers, false, question, answer);
+        result = call_peers(glimpses, stalled_peers(glimpses) & ~writers, 0, question, answer);
     return result == -EINTR || may_ask(glimpses, question->inode) ? result : GLIMPSE_DECLINED;
 }

@@ -78,7 +78,8 @@ void glimpse_jobs_receive(struct glimpses *glimpses, unsigned peer,
     job->peer = peer;
     job->asker = glimpses->peers[peer];
     job->id = frame->id;
-    job->question = (struct glimpse_question){frame->kind, frame->inode, frame->value, job->name};
+    job->question = (struct glimpse_question){
+        .kind = frame->kind, .inode = frame->inode, .argument = frame->value, .name = job->name};
     job->room = (size_t)frame->result;
     memcpy(job->name, frame->bytes, frame->length);
     LIST_INSERT_HEAD(&glimpses->jobs, job, link);

@@ -8,6 +8,7 @@
 #include "base/block/block_device.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "fs/cache/cache.h"
 #include "fs/data/file_usage.h"
 #include "fs/data/relatime.h"
 #include "fs/locks/cluster_lock.h"
@@ -282,6 +283,42 @@ static void look_at_stalled_node(void *argument)
 const char *look_story_stalled_node(uint64_t seed)
 {
     return play(seed, look_at_stalled_node);
+}
+
+// --- a stalled writer that lacks a block ---------------------------------------------------------
+
+static void read_label(void *argument)
+{
+    struct story *story = argument;
+    uint64_t label = 0;
+    CHECK(operation_get_xattr(volume_of(story, LOOKER), story->disk, attribute, &label,
+                              sizeof(label)) == sizeof(label));
+    story->running_count--;
+}
+
+static void look_at_evicted_inode(void *argument)
+{
+    struct story *story = argument;
+    struct open_file *file = handoff_create(story->w, WRITER, DISK);
+    struct volume *writer = volume_of(story, WRITER);
+    story->disk = handoff_stat(story->w, WRITER, DISK);
+    set_label(story, WRITER, 1);
+    CHECK(operation_sync_volume(writer) == 0);
+    handoff_sleep(story->w, 30 * second_ns);
+    cache_drop_lock(writer->cache, lock_name_inode(story->disk));
+    stall_writer(story);
+    start(story, read_label);
+    report_stall(story, 4);
+    expect(story, lock_table_oldest_request_ns(volume_of(story, LOOKER)->locks) != UINT64_MAX,
+           "a look waits for a stalled node without a countdown");
+    resume_writer(story);
+    wait_for_all(story);
+    handoff_close(story->w, WRITER, file);
+}
+
+const char *look_story_evicted_inode(uint64_t seed)
+{
+    return play(seed, look_at_evicted_inode);
 }
 
 // --- a multi-writer file -------------------------------------------------------------------------

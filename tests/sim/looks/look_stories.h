@@ -11,5 +11,8 @@ const char *look_story_running_disk(uint64_t seed);
 // A node loses the LUN with changes in its journal. Its directory and files can still be listed,
 // also by a look that was already waiting, and no request for its locks remains.
 const char *look_story_stalled_node(uint64_t seed);
+// A stalled writer cannot answer from its cache. The look asks for the lock, so its wait is
+// bounded.
+const char *look_story_evicted_inode(uint64_t seed);
 // Two nodes overwrite one file, and one loses the LUN. The other continues, and its time is seen.
 const char *look_story_multi_writer(uint64_t seed);

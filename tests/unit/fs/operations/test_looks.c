@@ -36,6 +36,12 @@ static void test_a_stalled_node_answers_looks(void **state)
     run_seeds(look_story_stalled_node);
 }
 
+static void test_a_look_without_an_answer_takes_the_lock(void **state)
+{
+    (void)state;
+    run_seeds(look_story_evicted_inode);
+}
+
 static void test_a_writer_does_not_wait_for_a_stalled_one(void **state)
 {
     (void)state;
@@ -69,6 +75,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_look_leaves_a_running_disk_its_lock),
         cmocka_unit_test(test_a_stalled_node_answers_looks),
+        cmocka_unit_test(test_a_look_without_an_answer_takes_the_lock),
         cmocka_unit_test(test_a_writer_does_not_wait_for_a_stalled_one),
         cmocka_unit_test(test_a_frame_or_entry_that_is_cut_short_is_refused),
     };

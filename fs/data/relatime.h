@@ -6,18 +6,8 @@
 #include <stdint.h>
 #include <time.h>
 
+#include "base/timespec.h"
 #include "fs/volume/volume.h"
-
-static inline struct timespec timespec_from_ns(uint64_t ns)
-{
-    return (struct timespec){.tv_sec = (time_t)(ns / 1000000000),
-                             .tv_nsec = (long)(ns % 1000000000)};
-}
-
-static inline bool timespec_is_after(struct timespec a, struct timespec b)
-{
-    return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
-}
 
 // Reads are noted in any case: a remount may change this.
 static inline bool relatime_is_kept(const struct volume_options *options)

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/timespec.h"
 #include "fs/cache/cache.h"
 #include "fs/data/file_inline.h"
-#include "fs/data/relatime.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"
 #include "fs/looks/look_wire.h"

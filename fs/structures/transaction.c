@@ -7,7 +7,9 @@
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
+#include "base/timespec.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -57,11 +59,24 @@ void transaction_add_space_changes(struct transaction *transaction, uint32_t cou
     transaction->space_changes += count;
 }
 
+// The change may move the ctime past a write whose time was only announced, which would then count
+// as overridden (rule 141).
+static void store_announced_time(struct inode *inode)
+{
+    uint64_t modified_ns = glimpses_modified_ns(inode->volume->glimpses, inode->number);
+    struct timespec modified = timespec_from_ns(modified_ns);
+    if (modified_ns == 0 || !timespec_is_after(modified, inode_time(inode, INODE_CHANGED)))
+        return;
+    inode_set_time(inode, INODE_MODIFIED, modified);
+    inode_set_time(inode, INODE_CHANGED, modified);
+}
+
 void transaction_change_inode(struct transaction *transaction, struct inode *inode)
 {
     inode_use_space(inode, &transaction->space);
     inode->charge = &transaction->charge;
     inode_change(inode, transaction->handle);
+    store_announced_time(inode);
     if (!inode->is_tidying)
         transaction->volume->upcalls->inode_table_note_change(
             transaction->volume, inode->number, journal_transaction_ticket(transaction->handle));

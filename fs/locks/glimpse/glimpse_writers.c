@@ -25,7 +25,7 @@ struct written_file {
     bool is_announced;
     uint64_t due_ns;
     uint64_t peers;
-    uint64_t modified_ns; // the latest that one of `peers` has announced
+    uint64_t modified_ns; // the latest that any node has announced
 };
 
 static struct written_file *find(const struct glimpses *glimpses, uint64_t inode)
@@ -49,8 +49,6 @@ static struct written_file *find_or_add(struct glimpses *glimpses, uint64_t inod
 
 static void forget_if_unused(struct glimpses *glimpses, struct written_file *file)
 {
-    if (file->peers == 0)
-        file->modified_ns = 0;
     if (file->peers != 0 || file->handle_count > 0)
         return;
     HASH_DELETE(hh, glimpses->files, file);
@@ -75,6 +73,7 @@ void glimpses_announce(struct glimpses *glimpses, uint64_t inode, uint64_t modif
     if (!file->is_announced)
         TAILQ_REMOVE(&glimpses->unannounced, file, link);
     file->is_announced = true;
+    file->modified_ns = MAX(file->modified_ns, modified_ns);
     tell(glimpses, glimpses->peer_set, GLIMPSE_FRAME_WRITING, inode, modified_ns);
 }
 
@@ -151,7 +150,7 @@ void glimpse_writers_follow_peers(struct glimpses *glimpses, uint64_t gone, uint
         return;
     HASH_ITER (hh, glimpses->files, file, next) {
         if (file->is_announced)
-            tell(glimpses, joined, GLIMPSE_FRAME_WRITING, file->inode, 0);
+            tell(glimpses, joined, GLIMPSE_FRAME_WRITING, file->inode, file->modified_ns);
         file->peers &= ~gone;
         forget_if_unused(glimpses, file);
     }

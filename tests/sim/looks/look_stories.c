@@ -8,9 +8,9 @@
 #include "base/block/block_device.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/timespec.h"
 #include "fs/cache/cache.h"
 #include "fs/data/file_usage.h"
-#include "fs/data/relatime.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/looks/look.h"
@@ -360,6 +360,8 @@ static void write_beside_stalled_node(void *argument)
                "the time of a write is not seen");
     }
     wait_for_all(story);
+    if (below(story, 2) == 0)
+        set_label(story, (unsigned)below(story, HANDOFF_NODES), 1);
     handoff_close(story->w, THIRD, files[THIRD]);
     handoff_close(story->w, WRITER, files[WRITER]);
     time_t stored = attributes_on(story, LOOKER, story->disk).stat.st_mtim.tv_sec;

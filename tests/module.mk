@@ -138,6 +138,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/direct-scale
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/ageing
+	@BUILD=$(BUILD) tests/bench/neighbours
 	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/scale
 	@BUILD=$(BUILD) tests/bench/machines

@@ -5,6 +5,7 @@
 // its input with the longest request since the last answer, in microseconds.
 //
 //   pace SPAN SEED                   360 writes and 360 reads a second, until another command
+//   sync SPAN SEED                   the same with ten flushes a second
 //   mark                             only answers
 //   read SPAN SEED COUNT DISCARDS    4 KiB each, with DISCARDS discards for each thousand
 //   write SPAN SEED COUNT DISCARDS   4 to 16 KiB each, and a flush
@@ -33,6 +34,7 @@ struct guest {
     int file;
     void *buffer;
     uint64_t span_bytes, longest_ns;
+    bool flushes;
 };
 
 static uint64_t now_ns(void)
@@ -104,10 +106,13 @@ static void transfer(struct guest *guest, bool is_write)
 static void pace(struct guest *guest)
 {
     struct timespec rest = {0};
+    unsigned count = 0;
     while (ppoll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, &rest, NULL) == 0) {
         uint64_t began_ns = now_ns();
         transfer(guest, true);
         transfer(guest, false);
+        if (guest->flushes && ++count % 36 == 0)
+            ask(guest, VIRTIO_BLK_T_FLUSH, 0);
         uint64_t took_ns = now_ns() - began_ns;
         rest.tv_nsec = took_ns < PERIOD_NS ? (long)(PERIOD_NS - took_ns) : 0;
     }
@@ -157,7 +162,8 @@ int main(int argc, char **argv)
             sscanf(line, "%7s %lu %u %u %u", verb, &guest.span_bytes, &seed, &count, &discards);
         if (strcmp(verb, "mark") != 0) {
             srandom(seed);
-            is_paced = words == 3 && strcmp(verb, "pace") == 0;
+            guest.flushes = strcmp(verb, "sync") == 0;
+            is_paced = words == 3 && (guest.flushes || strcmp(verb, "pace") == 0);
             if (words == 5)
                 batch(&guest, strcmp(verb, "write") == 0, count, discards);
             else if (!is_paced)

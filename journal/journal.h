@@ -170,8 +170,8 @@ void journal_transaction_change(struct journal_handle *handle, struct journal_bl
 void journal_transaction_revoke(struct journal_handle *handle, uint64_t address,
                                 struct journal_block *block);
 
-// Runs once the transaction is durable and no write-back of a block revoked in it is in flight:
-// only then may space that the transaction frees be given out or discarded.
+// Runs once the transaction is durable and no write-back of a block revoked in it or before it is
+// in flight: only then may space that the transaction frees be given out or discarded.
 struct journal_on_durable {
     // result: 0, or -ERROR_JOURNAL_FAILED (the space is not free, release your memory). Must not
     // wait; the structure is the callee's again.

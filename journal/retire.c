@@ -95,18 +95,6 @@ static int write_dirty_in_place(struct journal *journal, const struct lock_name 
     return 0;
 }
 
-static bool is_freed_in_write_back(const struct journal *journal, uint64_t ticket)
-{
-    const struct journal_transaction *record;
-    if (journal->freed_in_write_back_count == 0)
-        return false;
-    TAILQ_FOREACH (record, &journal->log, link) {
-        if (record->is_durable && record->ticket <= ticket && !TAILQ_EMPTY(&record->freed))
-            return true;
-    }
-    return false;
-}
-
 // One of the locks may be that of the free space: the next holder may give out every block whose
 // revoke is durable, so no old write of ours may still be on its way to one (rule 4).
 static int wait_for_freed(struct journal *journal)
@@ -114,7 +102,7 @@ static int wait_for_freed(struct journal *journal)
     uint64_t ticket = journal->ticket_durable;
     if (SABOTAGE(journal_give_up_in_write_back))
         return 0;
-    while (!journal->is_failed && is_freed_in_write_back(journal, ticket))
+    while (!journal->is_failed && journal_transaction_find_unfinished(journal, ticket) != NULL)
         wait_queue_wait(journal->scheduler, &journal->write_back_done);
     return journal->is_failed ? -ERROR_JOURNAL_FAILED : 0;
 }

@@ -214,7 +214,11 @@ void journal_lock_table_pass_tail(struct journal *journal);
 struct journal_transaction *journal_transaction_new(struct journal *journal, uint64_t ticket);
 void journal_transaction_free(struct journal *journal, struct journal_transaction *transaction);
 bool journal_transaction_has_content(const struct journal_transaction *transaction);
-// Runs the on_durable list if all is fulfilled.
+// The newest durable one up to `ticket` that has revoked a block which is still being written, or
+// NULL.
+struct journal_transaction *journal_transaction_find_unfinished(const struct journal *journal,
+                                                                uint64_t ticket);
+// Runs the on_durable list if all is fulfilled, or leaves it to an earlier one that is unfinished.
 void journal_transaction_try_finish(struct journal *journal,
                                     struct journal_transaction *transaction);
 // Gives the on_durable lists back with an error.

@@ -62,10 +62,30 @@ static void run_on_durable(struct journal_on_durable_list *list, int result)
     }
 }
 
+struct journal_transaction *journal_transaction_find_unfinished(const struct journal *journal,
+                                                                uint64_t ticket)
+{
+    struct journal_transaction *record, *found = NULL;
+    if (journal->freed_in_write_back_count == 0)
+        return NULL;
+    TAILQ_FOREACH (record, &journal->log, link) {
+        if (record->is_durable && record->ticket <= ticket && !TAILQ_EMPTY(&record->freed))
+            found = record;
+    }
+    return found;
+}
+
+// A block may be revoked by one transaction and freed by a later one (rule 137).
 void journal_transaction_try_finish(struct journal *journal,
                                     struct journal_transaction *transaction)
 {
-    if (transaction->is_durable && TAILQ_EMPTY(&transaction->freed) && !journal->is_failed)
+    if (!transaction->is_durable || !TAILQ_EMPTY(&transaction->freed) || journal->is_failed)
+        return;
+    struct journal_transaction *earlier =
+        journal_transaction_find_unfinished(journal, transaction->ticket);
+    if (earlier != NULL)
+        TAILQ_CONCAT(&earlier->on_durable, &transaction->on_durable, link);
+    else
         run_on_durable(&transaction->on_durable, 0);
 }
 

@@ -589,6 +589,35 @@ static void body_change_during_write_back(struct fixture *fixture)
     wide_free(&wide);
 }
 
+// One transaction revokes a block that is being written, and a later one frees it (rule 137).
+static void body_on_durable_follows_earlier_revokes(struct fixture *fixture)
+{
+    struct expected_durable expected = {.on_durable.run = note_durable};
+    struct journal_handle *handle;
+    open_new(fixture);
+    change(fixture, 0, 1, 3);
+    assert_int_equal(journal_sync(fixture->journal), 0);
+    sim_disk_slow(fixture->device, UINT64_C(60000000000));
+    coroutine_start(fixture->scheduler, "checkpoint", run_checkpoint, fixture);
+    while (sim_disk_in_flight(fixture->device) == 0)
+        environment_sleep(&fixture->node.environment, 1000);
+    sim_disk_slow(fixture->device, 0);
+    assert_int_equal(journal_transaction_begin(fixture->journal, 1, &handle), 0);
+    journal_transaction_revoke(handle, FIRST_ADDRESS, &fixture->blocks[0]);
+    journal_transaction_end(handle);
+    assert_int_equal(journal_sync(fixture->journal), 0);
+    assert_int_equal(journal_transaction_begin(fixture->journal, 1, &handle), 0);
+    journal_transaction_on_durable(handle, &expected.on_durable);
+    journal_transaction_end(handle);
+    assert_int_equal(journal_sync(fixture->journal), 0);
+    assert_true(fixture->blocks[0].is_in_write_back);
+    assert_int_equal(expected.runs, 0);
+    while (fixture->checkpoints == 0)
+        environment_sleep(&fixture->node.environment, 100000000);
+    assert_int_equal(expected.runs, 1);
+    close_clean(fixture);
+}
+
 // The log has room for all of these blocks, but the cache has not.
 static void body_dirty_blocks_are_limited(struct fixture *fixture)
 {
@@ -1022,6 +1051,7 @@ JOURNAL_TEST(image_is_no_block, 256)
 JOURNAL_TEST(retires_wait_for_room, 32)
 JOURNAL_TEST(on_durable_alone, 64)
 JOURNAL_TEST(change_during_write_back, 16384)
+JOURNAL_TEST(on_durable_follows_earlier_revokes, 16384)
 JOURNAL_TEST(dirty_blocks_are_limited, 16384)
 JOURNAL_TEST(write_error, 256)
 JOURNAL_TEST(flush_error, 256)
@@ -1059,6 +1089,7 @@ int main(void)
         cmocka_unit_test(retires_wait_for_room),
         cmocka_unit_test(on_durable_alone),
         cmocka_unit_test(change_during_write_back),
+        cmocka_unit_test(on_durable_follows_earlier_revokes),
         cmocka_unit_test(dirty_blocks_are_limited),
         cmocka_unit_test(write_error),
         cmocka_unit_test(flush_error),

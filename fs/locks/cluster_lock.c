@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "base/runtime/environment.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/interruptible.h"
 #include "fs/locks/lock_types.h"
@@ -21,9 +22,74 @@ static enum lock_right right_needed(enum lock_mode mode, unsigned flags)
     return (flags & LOCK_TO_WRITE_TOGETHER) != 0 ? RIGHT_TOGETHER : RIGHT_SHARED;
 }
 
+// --- limited waits ---------------------------------------------------------------------------
+
+static const uint64_t brief_ns = 50000000;
+
+struct wait_limit {
+    struct environment_timer timer; // first
+    struct lock_waiter *waiter;
+    uint64_t since_ns;
+};
+
+static bool has_limit(unsigned flags)
+{
+    return flags >> LOCK_PATIENCE_SHIFT != 0;
+}
+
+static uint64_t patience_ns(unsigned flags)
+{
+    return brief_ns << ((flags >> LOCK_PATIENCE_SHIFT) - 1);
+}
+
+bool cluster_lock_is_late(const struct cluster_lock *lock, unsigned flags)
+{
+    return lock->is_late && has_limit(flags) &&
+           environment_boot_ns(lock->table->volume->environment) - lock->late_since_ns >=
+               patience_ns(flags);
+}
+
+static void end_wait(struct environment_timer *timer)
+{
+    const struct wait_limit *limit = (struct wait_limit *)timer;
+    struct cluster_lock *lock = limit->waiter->lock;
+    if (limit->waiter->is_done)
+        return;
+    if (!lock->is_late)
+        lock->late_since_ns = limit->since_ns;
+    lock->is_late = true;
+    cluster_lock_finish_waiter(lock, limit->waiter, -EINPROGRESS);
+    cluster_lock_pump(lock); // for the waiters behind it
+}
+
+static void sleep_until_done(struct cluster_lock *lock, struct lock_waiter *waiter)
+{
+    waiter->is_asleep = true;
+    cluster_lock_sleep(lock, waiter);
+    CHECK(waiter->is_done);
+}
+
+static void sleep_within_limit(struct cluster_lock *lock, struct lock_waiter *waiter,
+                               unsigned flags)
+{
+    struct environment *environment = lock->table->volume->environment;
+    struct wait_limit limit = {
+        .timer.fire = end_wait,
+        .waiter = waiter,
+        .since_ns = lock->is_late ? lock->late_since_ns : environment_boot_ns(environment),
+    };
+    if (cluster_lock_is_late(lock, flags)) {
+        end_wait(&limit.timer);
+        return;
+    }
+    environment_timer_arm(environment, &limit.timer, limit.since_ns + patience_ns(flags));
+    sleep_until_done(lock, waiter);
+    environment_timer_disarm(environment, &limit.timer);
+}
+
 // --- acquire, release ------------------------------------------------------------------------
 
-static int wait_for_turn(struct cluster_lock *lock, struct lock_waiter *waiter)
+static int wait_for_turn(struct cluster_lock *lock, struct lock_waiter *waiter, unsigned flags)
 {
     waiter->coroutine = coroutine_current(scheduler_of(lock));
     CHECK(waiter->coroutine != NULL);
@@ -33,11 +99,10 @@ static int wait_for_turn(struct cluster_lock *lock, struct lock_waiter *waiter)
     lock->waiter_count++;
     cluster_lock_note_wait(lock, &waiter->mark);
     cluster_lock_pump(lock); // may serve us at once
-    if (!waiter->is_done) {
-        waiter->is_asleep = true;
-        cluster_lock_sleep(lock, waiter);
-        CHECK(waiter->is_done);
-    }
+    if (!waiter->is_done && has_limit(flags))
+        sleep_within_limit(lock, waiter, flags);
+    else if (!waiter->is_done)
+        sleep_until_done(lock, waiter);
     return waiter->result;
 }
 
@@ -64,7 +129,7 @@ int cluster_lock_acquire(struct cluster_lock *lock, enum lock_mode mode, unsigne
         lock->is_missed = true;
         return -EAGAIN;
     }
-    return wait_for_turn(lock, &waiter);
+    return wait_for_turn(lock, &waiter, flags);
 }
 
 // A request that nobody waits for any more is taken back.
@@ -135,6 +200,7 @@ void cluster_lock_release(struct cluster_lock *lock, enum lock_mode mode)
         lock->has_exclusive_holder = false;
         cluster_lock_note_may_differ(lock);
     }
+    lock->is_late &= is_requested(lock);
     lock_contention_note_use(lock, mode == LOCK_EXCLUSIVE);
     if (has_holders(lock)) {
         if (is_recalling(lock))

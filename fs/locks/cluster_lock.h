@@ -46,7 +46,18 @@ enum {
     LOCK_TO_WRITE_TOGETHER = 1u << 5,
     // As LOCK_INTERRUPTIBLE, and lock_table_restart_looks ends the wait with -ERESTART.
     LOCK_FOR_LOOK = 1u << 6,
+    LOCK_PATIENCE_SHIFT = 8, // the bits from here on are those of lock_patience
 };
+
+// A flag that limits the wait (rule 137): to 50 ms at level 1, and to twice as long with each
+// further level. Level 0 sets no limit. After that time the lock is *late*, and the acquire fails
+// with -EINPROGRESS. The request stays in flight. Until the lock arrives or is released, further
+// waits count from the beginning of the first, so a stalled node costs each lock that time once.
+enum { LOCK_PATIENCE_BRIEF = 1, LOCK_PATIENCE_MAX = 16 };
+static inline unsigned lock_patience(unsigned level)
+{
+    return (level < LOCK_PATIENCE_MAX ? level : LOCK_PATIENCE_MAX) << LOCK_PATIENCE_SHIFT;
+}
 
 // The table asks `service` for rights; it becomes the service's client.
 struct lock_table *lock_table_new(struct volume *volume, struct lock_service *service);
@@ -58,7 +69,8 @@ struct cluster_lock *cluster_lock_get(struct lock_table *table, struct lock_name
 void cluster_lock_put(struct cluster_lock *lock);
 
 // Waits for the right and holds it. 0; -EAGAIN (LOCK_TRY); the error of lock_table_interrupt
-// (LOCK_INTERRUPTIBLE); the volume's failure when the mount has ended. Not recursive.
+// (LOCK_INTERRUPTIBLE); -EINPROGRESS (lock_patience); the volume's failure when the mount has
+// ended. Not recursive.
 int cluster_lock_acquire(struct cluster_lock *lock, enum lock_mode mode, unsigned flags);
 // Ends the wait of a coroutine in cluster_lock_acquire with `error`; false if it does not wait
 // there.
@@ -89,6 +101,8 @@ bool cluster_lock_is_going(const struct cluster_lock *lock);
 bool cluster_lock_is_wanted(const struct cluster_lock *lock);
 // A right was asked for, and there is no answer yet.
 bool cluster_lock_is_coming(const struct cluster_lock *lock);
+// Whether the lock_patience in `flags` has run out for it already.
+bool cluster_lock_is_late(const struct cluster_lock *lock, unsigned flags);
 
 // A pointer of the lock's user that lives as long as the right is cached (for LOCK_INODE the
 // in-memory inode, for LOCK_AG the group's state); the type's `forget` frees it.

@@ -68,6 +68,8 @@ struct cluster_lock {
     enum lock_state recall;  // changed by lock_state_apply alone
     unsigned recalled_loans; // LOAN_* that the kernel is to drop; 0 between recalls
     unsigned recall_holds;   // shared holds of those who call in, or wait to
+    bool is_late;            // lock_patience
+    uint64_t late_since_ns;  // when the first wait began that has run out
     void *object;
     struct lock_watcher *watcher;       // fs/locks/lock_watch.h
     struct lock_contention *contention; // NULL: no other node has wanted it lately

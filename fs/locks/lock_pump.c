@@ -65,6 +65,7 @@ static void on_granted(struct lock_service_client *client, uint64_t cookie, enum
     struct cluster_lock *lock = by_cookie(client, cookie);
     CHECK(lock != NULL && lock->wanted == right);
     lock_state_apply(&lock->state, ON_ANSWER);
+    lock->is_late = false;
     cluster_lock_set_right(lock, right);
     lock->served_before_yield = lock->waiter_count;
     lock_contention_note_grant(lock);
@@ -79,6 +80,7 @@ static void on_denied(struct lock_service_client *client, uint64_t cookie, int e
     struct cluster_lock *lock = by_cookie(client, cookie);
     CHECK(lock != NULL);
     lock_state_apply(&lock->state, ON_ANSWER);
+    lock->is_late = false;
     lock_table_note_change(lock->table);
     if (lock->right == RIGHT_NONE)
         cluster_lock_set_cookie(lock, 0);

@@ -94,9 +94,10 @@ void allocator_set_optional(struct allocator_reservation *space)
     space->is_optional = true;
 }
 
-void allocator_set_impatient(struct allocator_reservation *space, uint64_t *awaited_block)
+void allocator_set_impatient(struct allocator_reservation *space,
+                             struct allocator_patience *patience)
 {
-    space->awaited_block = awaited_block;
+    space->patience = patience;
 }
 
 void allocator_allow_interrupt(struct allocator_reservation *space)

@@ -33,11 +33,14 @@
 // freeing works on a full volume. A reference tree borrows them from other groups (rule 87).
 //
 // Groups are written on first use; a journaled map says which are (rule 16). Each node prefers its
-// own groups: those with number % slot_count == slot.
+// own groups: those with number % slot_count == slot. A group whose lock does not arrive soon is
+// passed over while another has space (rule 137).
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "base/lock_name.h"
 
 struct allocator;
 struct allocator_group;
@@ -72,6 +75,12 @@ void allocator_grow(struct allocator *allocator, uint32_t group_count);
 
 // --- reserving -------------------------------------------------------------------------------
 
+// For a caller that has something better to do than to wait for another node (rule 137).
+struct allocator_patience {
+    unsigned level;           // of lock_patience; 0: a group's lock must be here already
+    struct lock_name awaited; // after -EINPROGRESS: the lock that was missing
+};
+
 // Fields are the allocator's own.
 struct allocator_reservation {
     struct volume *volume;
@@ -90,14 +99,16 @@ struct allocator_reservation {
     enum allocator_purpose purpose; // of its nodes
     enum allocator_purpose depth;   // for which the held groups were chosen; at most `purpose`
     bool needs_retry;
-    bool needs_commit;            // the next reserve waits for a commit first
-    bool is_cut_short;            // the journal has no room for more changes than `changes_left`
-    bool is_optional;             // allocator_set_optional
-    bool is_interruptible;        // lock_table_interrupt may end the waits for locks
-    uint64_t *awaited_block;      // allocator_set_impatient
-    struct allocator_busy *freed; // by the open handle
-    uint64_t inode_taken;         // by the open handle; 0: none
-    bool looks_further;           // for a number whose locks are here: in other groups, too
+    bool needs_commit;     // the next reserve waits for a commit first
+    bool is_cut_short;     // the journal has no room for more changes than `changes_left`
+    bool is_optional;      // allocator_set_optional
+    bool is_interruptible; // lock_table_interrupt may end the waits for locks
+    struct allocator_patience *patience; // allocator_set_impatient
+    unsigned search_level;               // of lock_patience, for a group that another could replace
+    bool has_met_late;                   // the search has passed over such a group
+    struct allocator_busy *freed;        // by the open handle
+    uint64_t inode_taken;                // by the open handle; 0: none
+    bool looks_further;                  // for a number whose locks are here: in other groups, too
     uint32_t passed_groups[ALLOCATOR_PASSED_MAX]; // those that had none
     uint32_t passed_count;
 };
@@ -138,9 +149,10 @@ void allocator_set_optional(struct allocator_reservation *space);
 // The operation has changed nothing yet, or ends well here: lock_table_interrupt may end a wait of
 // allocator_reserve for a lock, with its error (rule 34).
 void allocator_allow_interrupt(struct allocator_reservation *space);
-// Unless `awaited_block` is NULL, allocator_reserve does not wait for a group's lock. It fails with
-// -EINPROGRESS, and stores a block of that group there (rule P9).
-void allocator_set_impatient(struct allocator_reservation *space, uint64_t *awaited_block);
+// Unless `patience` is NULL, allocator_reserve fails with -EINPROGRESS when that has run out for a
+// lock that it cannot do without (rules P9 and 137).
+void allocator_set_impatient(struct allocator_reservation *space,
+                             struct allocator_patience *patience);
 
 // Takes the locks of groups that can serve all wants, LOCK_AG in ascending order; of lower rank may
 // be held anything, no handle may be open. 0, -ENOSPC, -ERROR_BLOCK_*, -ERROR_CORRUPT_*, the
@@ -206,6 +218,8 @@ int allocator_allocate_inode(struct allocator_reservation *space, struct journal
 // comes any more (rule 3). Waits.
 int allocator_free(struct allocator_reservation *space, struct journal_handle *handle,
                    uint64_t block, uint64_t count);
+// Whether the group of `block` is held, so that freeing it needs no other attempt for that.
+bool allocator_holds_group_of(const struct allocator_reservation *space, uint64_t block);
 // Frees one metadata block: revokes it, then as allocator_free. Costs one credit more.
 int allocator_free_node(struct allocator_reservation *space, struct journal_handle *handle,
                         uint64_t block);
@@ -232,9 +246,10 @@ int allocator_has_other_owner(struct allocator_reservation *space, uint64_t bloc
 // holds LOCK_INODE of their owner EXCLUSIVE, so the answer stays true. 0 or an error. Waits for
 // reads.
 int allocator_count_sole(struct volume *volume, uint64_t block, uint64_t count, uint64_t *sole);
-// The same, but it waits for the group's lock and for a commit, and so misses no block.
-int allocator_count_sole_waiting(struct volume *volume, uint64_t block, uint64_t count,
-                                 uint64_t *sole);
+// The same, but it waits for the group's lock and for a commit, and so misses no block. `patience`:
+// as allocator_set_impatient.
+int allocator_count_sole_waiting(struct volume *volume, struct allocator_patience *patience,
+                                 uint64_t block, uint64_t count, uint64_t *sole);
 
 // --- the lock table's hook (lock type LOCK_AG) -------------------------------------------------
 

@@ -12,10 +12,14 @@
 // Steps 1 to 5 go by hints (allocator_hints.h), and read or lock a fixed number of groups at most
 // (rule 90). Only 6 and 7, which look at every group, can find that the volume is full. Nodes come
 // from the margins only if 1 to 4 find nothing outside of them.
+//
+// Each wait of these steps is brief, and a group whose lock is late is passed over (rule 137). If
+// that leaves nothing, all steps are repeated with more patience, and in the end without a limit.
 #include <sys/param.h>
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/sabotage.h"
 #include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
@@ -46,6 +50,17 @@ static bool is_lock_here(struct volume *volume, uint32_t number)
     bool is_here = cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
     cluster_lock_put(lock);
     return is_here;
+}
+
+static bool pass_if_late(struct allocator_reservation *space, uint32_t number)
+{
+    struct cluster_lock *lock = cluster_lock_get(space->volume->locks, lock_name_ag(number));
+    bool is_late =
+        cluster_lock_is_late(lock, allocator_search_flags(space)) && cluster_lock_is_coming(lock);
+    cluster_lock_put(lock);
+    if (is_late)
+        allocator_note_late(space, lock_name_ag(number));
+    return is_late;
 }
 
 // --- what is wanted ----------------------------------------------------------------------------
@@ -131,7 +146,8 @@ static int try_hold(struct candidates *search, uint32_t number, bool at_best)
 static void remember(struct candidates *search, uint32_t number)
 {
     struct amount amount = with_group(search->space, search->held, number);
-    if (serves(search->space, amount, false) && amount.all > search->best_room) {
+    if (serves(search->space, amount, false) && amount.all > search->best_room &&
+        !pass_if_late(search->space, number)) {
         search->best = number;
         search->best_room = amount.all;
     }
@@ -151,6 +167,9 @@ static int try_candidate(struct candidates *search, uint32_t number)
     bool is_unknown = space->volume->allocator->hints.free_counts[number] == HINT_UNKNOWN;
     bool is_worth_it = (is_unknown && search->may_wait) ||
                        serves(space, with_group(space, search->held, number), true);
+    // The node that is late with one lock may have many.
+    if (space->has_met_late && search->may_wait && !is_lock_here(space->volume, number))
+        is_worth_it = false;
     int result =
         is_worth_it && search->tries < TRIES_MAX ? try_hold(search, number, true) : -EAGAIN;
     if (result == -EAGAIN && is_candidate(space, number))
@@ -281,7 +300,11 @@ static int choose_among(struct allocator_reservation *space, bool own, int *refu
             return result;
         if (probe(space, own))
             continue;
-        result = allocator_map_add_group(volume, own, allocator_wait_flags(space));
+        result = allocator_map_add_group(volume, own, allocator_search_flags(space));
+        if (result == -EINPROGRESS) {
+            allocator_note_late(space, lock_name_ag_map());
+            return -ENOSPC;
+        }
         // The map is damaged: what this node knew of it before still serves.
         bool is_damaged = error_is_check(result) && volume_check(volume) == 0;
         if (is_damaged)
@@ -301,7 +324,7 @@ static int wait_for_group(struct allocator_reservation *space, uint32_t number)
         return 0;
     }
     allocator_release(space);
-    return result != 0 ? result : -ENOSPC;
+    return result != 0 && result != -EAGAIN ? result : -ENOSPC;
 }
 
 static int wait_for_best(struct allocator_reservation *space)
@@ -329,9 +352,13 @@ static int look_at_group(struct allocator_reservation *space, uint32_t number, b
     if (!is_good(allocator, number))
         return -ENOSPC;
     if (takes_lock)
-        result = allocator_hints_look(allocator, number, allocator_wait_flags(space));
+        result = allocator_hints_look(allocator, number, allocator_search_flags(space));
     else
         allocator_hints_read(allocator, number);
+    if (result == -EINPROGRESS) {
+        allocator_note_late(space, lock_name_ag(number));
+        return -ENOSPC;
+    }
     if (result != 0)
         return allocator_note_bad(allocator, number, result) ? -ENOSPC : result;
     return may_serve_alone(space, number) ? wait_for_group(space, number) : -ENOSPC;
@@ -343,6 +370,8 @@ static int look_at_all(struct allocator_reservation *space, bool takes_locks)
     uint32_t count = group_count(space);
     uint64_t first = volume->allocator->hints.next_any + volume->slot * OTHER_PROBES_MAX;
     int result = -ENOSPC;
+    if (space->has_met_late && !takes_locks) // the map's lock may be that one
+        allocator_hints_read_map(volume->allocator);
     for (uint32_t i = 0; i < count && result == -ENOSPC; i++) {
         result = look_at_group(space, allocator_hints_spread(first + i, count), takes_locks);
         coroutine_pause_in_loop(volume->scheduler, i);
@@ -362,7 +391,7 @@ static int gather_group(struct allocator_reservation *space, uint32_t number)
         return 0;
     int result = allocator_hold(space, number, true);
     if (result != 0)
-        return allocator_note_bad(allocator, number, result) ? 0 : result;
+        return result == -EAGAIN || allocator_note_bad(allocator, number, result) ? 0 : result;
     if (!must_hold &&
         allocator_group_usable(allocator_held_group(space, number), space->depth) == 0)
         allocator_drop_number(space, number);
@@ -406,9 +435,14 @@ static int choose_at(struct allocator_reservation *space, enum allocator_purpose
     return result == -ENOSPC ? choose_among(space, false, refusal) : result;
 }
 
-static int choose(struct allocator_reservation *space)
+// -EAGAIN: nothing was found, but a late lock might have changed that. A caller that can do without
+// data does so then. Doing without a node costs too much (rule 86).
+static int choose_within(struct allocator_reservation *space, unsigned level)
 {
     int refusal = -ENOSPC, result = -ENOSPC;
+    bool may_do_without = space->is_optional && space->data_blocks_wanted > 0;
+    space->search_level = level;
+    space->has_met_late = false;
     if (space->data_blocks_wanted == 0)
         result = choose_at(space, ALLOCATOR_FOR_DATA, &refusal);
     if (result == -ENOSPC)
@@ -417,11 +451,26 @@ static int choose(struct allocator_reservation *space)
         result = wait_for_best(space);
     if (result == -ENOSPC && !space->is_optional)
         result = choose_from_all(space);
+    else if (result == -ENOSPC && space->has_met_late && !may_do_without)
+        result = look_at_all(space, false);
+    if (result == -ENOSPC && space->has_met_late && !may_do_without)
+        return -EAGAIN;
     if (result == -ENOSPC && space->data_blocks_min <= 1 && !space->is_optional)
         space->volume->allocator->is_exhausted = true;
     if (result == 0 && space->data_blocks_min > 0)
         space->volume->allocator->is_exhausted = false;
     return result == -ENOSPC ? refusal : result;
+}
+
+// The second level outlasts a healthy node that is busy, or keeps the lock for a while (rule 66).
+static int choose(struct allocator_reservation *space)
+{
+    int result = choose_within(space, SABOTAGE(stall_search_waits) ? 0 : LOCK_PATIENCE_BRIEF);
+    if (result == -EAGAIN && space->patience != NULL)
+        return -EINPROGRESS;
+    if (result == -EAGAIN)
+        result = choose_within(space, LOCK_PATIENCE_BRIEF + 4);
+    return result == -EAGAIN ? choose_within(space, 0) : result;
 }
 
 static int check_wanted_known(struct allocator_reservation *space)
@@ -432,6 +481,8 @@ static int check_wanted_known(struct allocator_reservation *space)
         if (allocator_is_known(volume->allocator, number))
             continue;
         int result = allocator_map_learn(volume, number, allocator_wait_flags(space));
+        if (result == -EINPROGRESS)
+            allocator_note_late(space, lock_name_ag_map());
         if (result != 0)
             return result;
         if (allocator_is_known(volume->allocator, number))

@@ -162,8 +162,8 @@ bool allocator_is_own(const struct volume *volume, uint32_t number);
 // The next search among the own groups, or among the others, begins with this one.
 void allocator_begin_at(struct allocator *allocator, uint32_t number);
 bool allocator_is_known(const struct allocator *allocator, uint32_t number);
-// Takes note of what the map says of a group. No group is held. `flags`: of the waits for locks,
-// LOCK_INTERRUPTIBLE or 0. Waits.
+// Takes note of what the map says of a group. No group is held. `flags`: of the waits for locks.
+// Waits.
 int allocator_map_learn(struct volume *volume, uint32_t number, unsigned flags);
 // The lock of a group that was never used, held EXCLUSIVE so that nobody makes it one; NULL if it
 // is in use. No group is held. Waits.
@@ -188,7 +188,8 @@ void allocator_settle_map(struct allocator *allocator);
 // --- holding (allocator_hold.c) --------------------------------------------------------------
 
 // Takes a group's lock and loads it. -EAGAIN if the lock cannot be had at once and must not (or
-// shall not) be waited for. The group must be known to be initialised. Waits.
+// shall not) be waited for, or if it is late and the group is not a wanted one. The group must be
+// known to be initialised. Waits.
 int allocator_hold(struct allocator_reservation *space, uint32_t number, bool may_wait);
 // Holds the wanted groups that are not damaged, and `extra` unless it is GROUP_NONE. Nothing is
 // held before, or after an error. Waits.
@@ -196,8 +197,11 @@ int allocator_hold_wanted(struct allocator_reservation *space, uint32_t extra);
 #define GROUP_NONE UINT32_MAX
 void allocator_drop_number(struct allocator_reservation *space, uint32_t number);
 bool allocator_is_wanted(const struct allocator_reservation *space, uint32_t number);
-// For the reservation's waits for locks: LOCK_INTERRUPTIBLE or 0.
+// For the reservation's waits for locks: those that it cannot do without, and those of its search.
 unsigned allocator_wait_flags(const struct allocator_reservation *space);
+unsigned allocator_search_flags(const struct allocator_reservation *space);
+// Such a wait has ended with -EINPROGRESS.
+void allocator_note_late(struct allocator_reservation *space, struct lock_name name);
 
 // What the held groups could give out.
 uint64_t allocator_held_usable(const struct allocator_reservation *space,

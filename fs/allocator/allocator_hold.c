@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The groups that a reservation holds: their locks, in ascending order, and those that are damaged.
+#include <sys/param.h>
+
 #include "base/check.h"
 #include "base/error.h"
 #include "base/event_log.h"
@@ -17,6 +19,13 @@ struct allocator_group *allocator_held_group(const struct allocator_reservation 
             return space->groups[i];
     }
     return NULL;
+}
+
+bool allocator_holds_group_of(const struct allocator_reservation *space, uint64_t block)
+{
+    uint32_t number;
+    return geometry_ag_of_block(&space->volume->geometry, block, &number) &&
+           allocator_held_group(space, number) != NULL;
 }
 
 bool allocator_is_passed(const struct allocator_reservation *space, uint32_t number)
@@ -49,9 +58,28 @@ static void add_held(struct allocator_reservation *space, struct allocator_group
     group->is_balanced = false;
 }
 
+static unsigned flags_at(const struct allocator_reservation *space, unsigned level)
+{
+    return (space->is_interruptible ? LOCK_INTERRUPTIBLE : 0) | lock_patience(level);
+}
+
 unsigned allocator_wait_flags(const struct allocator_reservation *space)
 {
-    return space->is_interruptible ? LOCK_INTERRUPTIBLE : 0;
+    const struct allocator_patience *patience = space->patience;
+    return flags_at(space, patience != NULL ? MAX(patience->level, LOCK_PATIENCE_BRIEF) : 0);
+}
+
+unsigned allocator_search_flags(const struct allocator_reservation *space)
+{
+    return space->patience != NULL ? allocator_wait_flags(space)
+                                   : flags_at(space, space->search_level);
+}
+
+void allocator_note_late(struct allocator_reservation *space, struct lock_name name)
+{
+    space->has_met_late = true;
+    if (space->patience != NULL)
+        space->patience->awaited = name;
 }
 
 void allocator_drop_group(struct allocator_reservation *space, uint32_t index)
@@ -81,19 +109,32 @@ void allocator_drop_number(struct allocator_reservation *space, uint32_t number)
     }
 }
 
-static int acquire(struct allocator_reservation *space, struct cluster_lock *lock, uint32_t number,
-                   bool may_wait)
+static int acquire_if_here(struct allocator_reservation *space, struct cluster_lock *lock)
 {
-    if (!may_wait || space->awaited_block == NULL)
-        return cluster_lock_acquire(lock, LOCK_EXCLUSIVE,
-                                    may_wait ? allocator_wait_flags(space) : LOCK_TRY);
     int result = cluster_lock_is_cached(lock, LOCK_EXCLUSIVE)
                      ? cluster_lock_acquire(lock, LOCK_EXCLUSIVE, LOCK_TRY)
                      : -EAGAIN;
     if (result != -EAGAIN)
         return result;
-    *space->awaited_block = geometry_ag_first_block(&space->volume->geometry, number);
+    allocator_note_late(space, cluster_lock_name(lock));
     return -EINPROGRESS;
+}
+
+// Even a try has a limit, because the lock's master may be cut off.
+static int acquire(struct allocator_reservation *space, struct cluster_lock *lock, uint32_t number,
+                   bool may_wait)
+{
+    if (may_wait && space->patience != NULL && space->patience->level == 0)
+        return acquire_if_here(space, lock);
+    bool is_wanted = allocator_is_wanted(space, number);
+    unsigned flags = is_wanted ? allocator_wait_flags(space) : allocator_search_flags(space);
+    if (!may_wait)
+        flags = (flags & ~(unsigned)LOCK_INTERRUPTIBLE) | LOCK_TRY;
+    int result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, flags);
+    if (result != -EINPROGRESS)
+        return result;
+    allocator_note_late(space, cluster_lock_name(lock));
+    return is_wanted ? -EINPROGRESS : -EAGAIN;
 }
 
 int allocator_hold(struct allocator_reservation *space, uint32_t number, bool may_wait)

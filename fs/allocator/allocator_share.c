@@ -118,13 +118,14 @@ int allocator_count_sole(struct volume *volume, uint64_t block, uint64_t count, 
     return result;
 }
 
-int allocator_count_sole_waiting(struct volume *volume, uint64_t block, uint64_t count,
-                                 uint64_t *sole)
+int allocator_count_sole_waiting(struct volume *volume, struct allocator_patience *patience,
+                                 uint64_t block, uint64_t count, uint64_t *sole)
 {
     struct allocator_reservation space;
     *sole = 0;
     allocator_reservation_init(&space, volume, 0);
     allocator_want_free(&space, block);
+    allocator_set_impatient(&space, patience);
     int result = allocator_reserve(&space);
     if (result != 0 || space.group_count == 0) // it is damaged
         return result;

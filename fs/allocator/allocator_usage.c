@@ -25,6 +25,12 @@ static int count_in_group(struct allocator_group *group, uint64_t block, uint64_
 
 int allocator_count_shared(struct volume *volume, uint64_t block, uint64_t count, uint64_t *shared)
 {
+    return allocator_count_shared_within(volume, NULL, block, count, shared);
+}
+
+int allocator_count_shared_within(struct volume *volume, struct allocator_patience *patience,
+                                  uint64_t block, uint64_t count, uint64_t *shared)
+{
     struct allocator_reservation space;
     uint32_t number;
     *shared = 0;
@@ -33,6 +39,7 @@ int allocator_count_shared(struct volume *volume, uint64_t block, uint64_t count
     allocator_reservation_init(&space, volume, 0);
     allocator_want_free(&space, block);
     allocator_allow_interrupt(&space);
+    allocator_set_impatient(&space, patience);
     int result = allocator_reserve(&space);
     if (result != 0)
         return result;

@@ -69,7 +69,7 @@ int block_exchange_run_all(const struct block_exchange *exchanges, unsigned coun
     int result = map_tree_next_past_block(inode, &change.past_block);
     if (result != 0)
         return result;
-    transaction_init(&t, inode->volume, inode->number);
+    transaction_init_for_guest(&t, inode, inode->number);
     t.is_owed = true; // unless the file gets more data
     transaction_add_credits(&t, 1);
     for (const struct block_exchange *each = exchanges; each < exchanges + count; each++) {

@@ -94,9 +94,9 @@ int copy_on_write_count_sole(struct inode *inode, const struct extent *run, bool
     int result = map_debts_take_over(inode, run->file_block, may_wait, &is_private);
     if (result != 0 || !is_private)
         return result;
-    return may_wait
-               ? allocator_count_sole_waiting(volume, run->volume_block, run->block_count, sole)
-               : allocator_count_sole(volume, run->volume_block, run->block_count, sole);
+    return may_wait ? allocator_count_sole_waiting(volume, NULL, run->volume_block,
+                                                   run->block_count, sole)
+                    : allocator_count_sole(volume, run->volume_block, run->block_count, sole);
 }
 
 // The blocks in front of `own` in its unit join it if they can, so that the unit stays one extent.
@@ -135,7 +135,7 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
     result = widen_claim(inode, open, &own);
     if (result != 0)
         return result;
-    transaction_init(&t, inode->volume, inode->number);
+    transaction_init_for_guest(&t, inode, inode->number);
     allocator_set_optional(&t.space);
     t.is_owed = true;
     transaction_add_credits(&t, 1);

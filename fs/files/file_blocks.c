@@ -5,10 +5,12 @@
 
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/allocator/allocator_usage.h"
 #include "fs/files/file_map.h"
 #include "fs/files/past_blocks.h"
 #include "fs/files/spare_blocks.h"
+#include "fs/locks/cluster_lock.h"
 #include "fs/maps/map_debts.h"
 #include "fs/maps/run_removal.h"
 #include "fs/maps/work_slice.h"
@@ -54,7 +56,7 @@ static int allocate(struct allocation *allocation, uint64_t *allocated)
     allocation->alignment = is_large_start ? ALIGNMENT_BLOCKS : 1;
 
     struct transaction t;
-    transaction_init(&t, inode->volume, allocation->goal != 0 ? allocation->goal : inode->number);
+    transaction_init_for_guest(&t, inode, allocation->goal != 0 ? allocation->goal : inode->number);
     allocator_want_data(&t.space, allocation->room > 0 ? allocation->room : allocation->least,
                         allocation->room > 0 ? allocation->room : allocation->block_count);
     allocator_allow_interrupt(&t.space);
@@ -222,6 +224,7 @@ struct remover {
     bool has_more;
     struct extent last; // of the step's plan
     bool is_counted;    // that plan's shared runs (rule 93)
+    bool has_met_late;  // a group's lock (rule 137)
 };
 
 static bool has_shared(const struct extent_removal *removal)
@@ -242,6 +245,48 @@ static int make_counted(struct remover *remover)
         result = map_debts_pay_all(remover->inode);
     remover->has_more = result == 0;
     return result;
+}
+
+static int change_all_to_past(struct transaction *t, void *context)
+{
+    struct removal_step *step = context;
+    int result = 0;
+    step->applied = step->plan;
+    transaction_change_inode(t, step->inode);
+    for (unsigned i = 0; i < step->plan.count && result == 0; i++)
+        result = move_to_past(t, step->inode, &step->plan.runs[i]);
+    return result;
+}
+
+// Nor does a guest wait for a group whose lock is late.
+static int defer_step(struct removal_step *step)
+{
+    struct inode *inode = step->inode;
+    struct transaction t;
+    transaction_init_for_guest(&t, inode, inode->number);
+    allocator_set_purpose(&t.space, ALLOCATOR_FOR_DISCARDING);
+    t.is_owed = true;
+    transaction_add_credits(&t, 1);
+    transaction_add_cost(&t, extent_map_remove_cost(inode, step->plan.count));
+    transaction_add_cost(&t, extent_map_change_cost(inode, 2 * step->plan.count));
+    return transaction_run(&t, change_all_to_past, step);
+}
+
+// The groups are waited for only if the volume has no node with which the step could be deferred.
+static int run_discard(struct remover *remover, const struct transaction *planned,
+                       int (*change)(struct transaction *t, void *context),
+                       struct removal_step *step)
+{
+    struct allocator_patience patience = {.level = remover->has_met_late ? 0 : LOCK_PATIENCE_BRIEF};
+    struct transaction t = *planned;
+    allocator_set_impatient(&t.space, SABOTAGE(stall_discard_waits) ? NULL : &patience);
+    int result = transaction_run(&t, change, step);
+    if (result != -EINPROGRESS)
+        return result;
+    remover->has_met_late = true;
+    result = defer_step(step);
+    t = *planned;
+    return result == -ENOSPC ? transaction_run(&t, change, step) : result;
 }
 
 static int remove_some(struct remover *remover, bool spares_margin)
@@ -265,8 +310,9 @@ static int remove_some(struct remover *remover, bool spares_margin)
         t.is_owed = true;
     }
     transaction_add_credits(&t, 1);
-    result = transaction_run(&t, remover->is_counted ? run_removal_change : change_removal_in_debt,
-                             &step);
+    auto change = remover->is_counted ? run_removal_change : change_removal_in_debt;
+    result = remover->is_discard ? run_discard(remover, &t, change, &step)
+                                 : transaction_run(&t, change, &step);
     if (result != 0)
         return result;
     remover->has_more = step.applied.has_more;

@@ -36,7 +36,8 @@ bool file_blocks_lack_room(struct inode *inode, uint64_t block_count);
 // -ENOSPC if it is left in the end. -ERESTART (fs/maps/work_slice.h).
 int file_blocks_remove(struct inode *inode, uint64_t file_block, uint64_t block_count);
 // The same for a discard. It leaves the last margins alone where other owners keep all of the
-// blocks, because a guest can repeat that without end.
+// blocks, because a guest can repeat that without end. Blocks whose group's lock is late become
+// past blocks (rule 137).
 int file_blocks_discard(struct inode *inode, uint64_t file_block, uint64_t block_count);
 // The same of all that the inode owns besides (FORMAT_FILE_SPARE_BLOCK on), and its debts are paid.
 // Costs little if there is nothing.

@@ -2,6 +2,7 @@
 #include "fs/files/inode_free.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/error.h"
@@ -14,6 +15,7 @@
 #include "fs/maps/work_slice.h"
 #include "fs/structures/inode.h"
 #include "fs/structures/map_tree.h"
+#include "fs/structures/orphan_mark.h"
 #include "fs/structures/orphans.h"
 #include "fs/structures/transaction.h"
 #include "fs/structures/xattr.h"
@@ -82,9 +84,9 @@ int inode_adopt_orphan(struct inode *inode)
     if (from == volume->slot)
         return 0;
     LOCK_SET(set);
-    lock_set_add(&set, lock_name_orphans(from), LOCK_EXCLUSIVE);
-    lock_set_add(&set, lock_name_orphans(volume->slot), LOCK_EXCLUSIVE);
-    int result = lock_set_acquire(&set, volume);
+    int result = orphan_mark_lock_list(inode, &set, MIN(from, volume->slot));
+    if (result == 0)
+        result = orphan_mark_lock_list(inode, &set, MAX(from, volume->slot));
     if (result != 0)
         return result;
     result = load_lists(&adoption, from, volume->slot);

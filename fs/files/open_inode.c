@@ -151,7 +151,7 @@ void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t
     open->ahead_first = end;
     open->ahead_blocks = 0;
     open_inode_drain(open);
-    file_blocks_remove(inode, first, end - first);
+    file_blocks_discard(inode, first, end - first);
 }
 
 // With the lock held EXCLUSIVE if anything is to be changed.

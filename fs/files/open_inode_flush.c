@@ -222,7 +222,7 @@ static int run_step(struct open_inode *open, struct inode *inode, unsigned turn_
     };
     struct tree_cost cost = extent_map_mark_cost(inode);
     struct transaction t;
-    transaction_init(&t, open->volume, inode->number);
+    transaction_init_for_guest(&t, inode, inode->number);
     allocator_set_purpose(&t.space, purpose);
     if (purpose == ALLOCATOR_FOR_METADATA && !SABOTAGE(space_no_zero_fill))
         allocator_set_optional(&t.space);

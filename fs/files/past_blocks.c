@@ -31,7 +31,7 @@
 enum {
     WORKERS_MAX = 4,
     LOCKED_STEPS_MAX = 64, // of past_blocks_return
-    MISSES_MAX = 8,        // then a step waits for its groups under the inode's lock
+    MISSES_MAX = 8,        // then a step waits for its groups under the inode's lock, briefly
     STOP_SLICES_MAX = 64,  // of all files together. Guests may be waiting for the next worker
     // A node that writes the file has taken it to its own list by then.
     REST_TICKS = 3,
@@ -141,7 +141,7 @@ static int has_work(struct inode *inode)
 static bool may_mark(const struct inode *inode)
 {
     return inode_link_count(inode) > 0 && orphan_mark_of(inode) == ORPHAN_MARK_NONE &&
-           inode_size(inode) < FORMAT_TRUNCATE_NOTHING;
+           inode_size(inode) < FORMAT_TRUNCATE_NOTHING && !SABOTAGE(slice_work_unlisted);
 }
 
 // Whatever is on our list has a job. If this fails, the job tries again.
@@ -178,7 +178,7 @@ void past_blocks_record_noted(struct inode *inode)
 
 // The file is on a list as long as it has work, and on ours as long as we do that. 0; -ENOENT: no
 // work is left; -EAGAIN: nothing was changed, because the lock of list `*slot` or of ours is in
-// use.
+// use; -EINPROGRESS: or because `inode->patience` has run out.
 static int update_mark(struct job *job, struct inode *inode, uint32_t *slot)
 {
     struct volume *volume = inode->volume;
@@ -196,14 +196,16 @@ static int update_mark(struct job *job, struct inode *inode, uint32_t *slot)
         !(orphan_mark_list_is_free(volume, *slot) &&
           (!adopts || orphan_mark_list_is_free(volume, volume->slot))))
         return -EAGAIN;
-    job->has_lists = false;
-    job->has_looked = true;
     inode->is_tidying = true;
     int result = adds      ? orphan_mark_add_past(inode)
                  : removes ? orphan_mark_remove(inode)
                  : adopts  ? inode_adopt_orphan(inode)
                            : 0;
     inode->is_tidying = false;
+    if (result == -EINPROGRESS)
+        return result;
+    job->has_lists = false;
+    job->has_looked = true;
     job->generation = orphan_mark_of(inode) != ORPHAN_MARK_NONE ? inode_generation(inode) : 0;
     // A list that is damaged or lacks a node does not keep the work from being done.
     return is_left ? 0 : result != 0 ? result : -ENOENT;
@@ -324,6 +326,14 @@ int past_blocks_or_spare_exist(struct inode *inode)
 // --- one slice -----------------------------------------------------------------------------------
 
 // An error is left for the step to meet.
+static void fetch_lock(struct volume *volume, struct lock_name name)
+{
+    LOCK_SET(set);
+    lock_set_add(&set, name, LOCK_EXCLUSIVE);
+    if (lock_set_acquire(&set, volume) == 0)
+        lock_set_release(&set);
+}
+
 static void fetch_counts(struct volume *volume, const struct job *job, uint64_t awaited_block)
 {
     struct counted_blocks blocks;
@@ -368,7 +378,7 @@ static int work_locked(struct job *job, struct inode *inode, const struct lock_s
     if (result != 0)
         return result;
     if (orphan_mark_of(inode) == ORPHAN_MARK_TRUNCATION) {
-        inode->awaited_block = NULL;
+        inode->patience = NULL;
         job->has_begun = true;
         return truncate_some(inode, set);
     }
@@ -379,22 +389,28 @@ static int work_locked(struct job *job, struct inode *inode, const struct lock_s
     return result == 0 ? -EBUSY : result;
 }
 
+// Each miss has ended with the lock's arrival, so the patience grows only with nodes that answer.
+static unsigned patience_level(const struct job *job)
+{
+    return job->miss_count < MISSES_MAX ? 0 : LOCK_PATIENCE_BRIEF + (job->miss_count - MISSES_MAX);
+}
+
 // -ENOENT: nothing is left; -EBUSY: nothing that was there when the job began.
 static int run_slice(struct volume *volume, struct job *job)
 {
     struct inode inode;
-    uint64_t awaited_block = 0;
+    struct allocator_patience patience = {.level = patience_level(job)};
     uint32_t slot = volume->slot;
     LOCK_SET(set);
     int result = live_inode_acquire(&inode, &set, volume, job->number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
-    inode.awaited_block = job->miss_count < MISSES_MAX ? &awaited_block : NULL;
+    inode.patience = SABOTAGE(stall_worker_waits) ? NULL : &patience;
     result = work_locked(job, &inode, &set, &slot);
     live_inode_release(&inode, &set);
     if (result == -EAGAIN) {
-        orphan_mark_fetch_list(volume, slot);
-        orphan_mark_fetch_list(volume, volume->slot);
+        fetch_lock(volume, lock_name_orphans(slot));
+        fetch_lock(volume, lock_name_orphans(volume->slot));
         job->has_lists = true;
         return 0;
     }
@@ -403,7 +419,13 @@ static int run_slice(struct volume *volume, struct job *job)
     if (result != 0 && !has_missed)
         return result;
     transaction_pause(volume);
-    fetch_counts(volume, job, has_missed ? awaited_block : 0);
+    if (!has_missed)
+        fetch_counts(volume, job, 0);
+    else if (patience.awaited.type == LOCK_AG)
+        fetch_counts(volume, job,
+                     geometry_ag_first_block(&volume->geometry, (uint32_t)patience.awaited.id));
+    else
+        fetch_lock(volume, patience.awaited);
     return 0;
 }
 

@@ -217,7 +217,7 @@ static int place(struct placing placing)
 {
     struct inode *inode = placing.inode;
     struct transaction t;
-    transaction_init(&t, inode->volume, placing.spare->volume_block);
+    transaction_init_for_guest(&t, inode, placing.spare->volume_block);
     transaction_add_cost(&t, extent_map_remove_cost(inode, 1));
     transaction_add_cost(&t, extent_map_insert_cost(inode));
     return placing.was_granted ? map_reserve_run(&t, inode, change_placing, &placing)

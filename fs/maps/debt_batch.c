@@ -136,10 +136,14 @@ static int gather(struct debt_batch *batch, struct inode *inode)
 }
 
 // A full volume has no nodes for counts that may not be needed.
-static int ask(struct debt_batch *batch, struct volume *volume)
+static int ask(struct debt_batch *batch, struct inode *inode)
 {
+    struct volume *volume = inode->volume;
     uint64_t shared;
-    int result = allocator_count_shared(volume, batch->debts[0].node, 1, &shared);
+    int result =
+        allocator_count_shared_within(volume, inode->patience, batch->debts[0].node, 1, &shared);
+    if (result == -EINPROGRESS)
+        return result;
     bool raises = shared > 0 && batch->run_count > 0 && !allocator_is_exhausted(volume);
     batch->phase = raises ? DEBTS_RAISING : DEBTS_ENDING;
     return result;
@@ -290,7 +294,7 @@ static int pay(struct payment *payment, const struct counted_blocks *blocks)
             return -ERROR_JOURNAL_FULL;
     }
     t.is_owed = true;
-    allocator_set_impatient(&t.space, inode->awaited_block);
+    allocator_set_impatient(&t.space, inode->patience);
     if (is_in_advance)
         allocator_set_optional(&t.space);
     else
@@ -322,7 +326,7 @@ int debt_batch_step(struct debt_batch *batch, struct inode *inode)
     if (batch->phase == DEBTS_GATHERING)
         return gather(batch, inode);
     if (batch->phase == DEBTS_ASKING)
-        return ask(batch, inode->volume);
+        return ask(batch, inode);
     if (batch->phase == DEBTS_ENDING)
         return batch->next < batch->debt_count ? pay_what_fits(batch, inode) : -ENOENT;
     int result = pay_what_fits(batch, inode);

@@ -27,7 +27,7 @@ struct debt_batch {
 // It is zeros again afterwards.
 void debt_batch_end(struct debt_batch *batch);
 // A few reads or one transaction. 0; -ENOENT: the batch is done, and if its `debt_count` is 0 the
-// inode has no debts; -EINPROGRESS if `inode->awaited_block` was set; -ENOSPC and other errors.
+// inode has no debts; -EINPROGRESS if `inode->patience` has run out; -ENOSPC and other errors.
 // Waits.
 int debt_batch_step(struct debt_batch *batch, struct inode *inode);
 void debt_batch_look_ahead(const struct debt_batch *batch, const struct geometry *g,

@@ -6,6 +6,7 @@
 #include "base/sabotage.h"
 #include "fs/maps/debt_batch.h"
 #include "fs/maps/work_slice.h"
+#include "fs/structures/map_reserve.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 
@@ -53,7 +54,7 @@ static int change_owner(struct transaction *t, void *context)
 static int run_owning(struct owning owning, enum allocator_purpose purpose)
 {
     struct transaction t;
-    transaction_init(&t, owning.inode->volume, owning.inode->number);
+    transaction_init_for_guest(&t, owning.inode, owning.inode->number);
     allocator_set_purpose(&t.space, purpose);
     t.is_owed = true; // the file gets no more data
     transaction_add_cost(&t, extent_map_change_cost(owning.inode, 1));
@@ -67,8 +68,9 @@ static int take_over_path(struct inode *inode, uint64_t file_block, bool may_wai
     while ((result = map_tree_find(inode, file_block, MAP_CHILD_MARKS, &node)) == 0 &&
            node.marks != 0) {
         uint64_t sole;
-        result = may_wait ? allocator_count_sole_waiting(inode->volume, node.address, 1, &sole)
-                          : allocator_count_sole(inode->volume, node.address, 1, &sole);
+        result = may_wait
+                     ? allocator_count_sole_waiting(inode->volume, NULL, node.address, 1, &sole)
+                     : allocator_count_sole(inode->volume, node.address, 1, &sole);
         if (result == 0 && sole > 0)
             result = run_owning((struct owning){inode, file_block, tree_take_over},
                                 ALLOCATOR_FOR_FREEING);
@@ -106,6 +108,19 @@ static int own_leaf(struct inode *inode, uint64_t file_block, bool may_wait,
     if (result != 0 || !extent.is_frozen)
         return result;
     return run_owning((struct owning){inode, extent.file_block, tree_own}, purpose);
+}
+
+int map_debts_own_promised_leaf(struct inode *inode, uint64_t file_block)
+{
+    struct extent extent;
+    int result = extent_map_lookup(inode, file_block, &extent);
+    if (result != 0 || !extent.is_frozen)
+        return result;
+    struct owning owning = {inode, extent.file_block, tree_own};
+    struct transaction t;
+    transaction_init_for_guest(&t, inode, inode->number);
+    transaction_add_cost(&t, extent_map_change_cost(inode, 1));
+    return map_reserve_run(&t, inode, change_owner, &owning);
 }
 
 int map_debts_own_leaf(struct inode *inode, uint64_t file_block, bool frees)

@@ -23,3 +23,6 @@ int map_debts_take_over(struct inode *inode, uint64_t file_block, bool may_wait,
 // Gives that extent a private leaf, by copies if need be. 0; -ENOSPC. `frees`: for a caller that
 // frees space in the end.
 int map_debts_own_leaf(struct inode *inode, uint64_t file_block, bool frees);
+// The same for a write that was acknowledged before the leaf was shared. It may draw on the map
+// reserve.
+int map_debts_own_promised_leaf(struct inode *inode, uint64_t file_block);

@@ -59,7 +59,7 @@ static int remove_runs(struct removal_step *step)
     struct transaction t;
     transaction_init(&t, inode->volume, inode->number);
     allocator_allow_margin(&t.space);
-    allocator_set_impatient(&t.space, inode->awaited_block);
+    allocator_set_impatient(&t.space, inode->patience);
     allocator_want_free(&t.space, step->plan.runs[0].volume_block);
     // One of them may lose its front, which is two changes.
     transaction_add_cost(

@@ -10,6 +10,7 @@
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/attributes.h"
+#include "fs/structures/late_nodes.h"
 #include "fs/structures/map_reserve.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/quota_charge.h"
@@ -47,7 +48,9 @@ static int node_release(struct tree_nodes *nodes, struct journal_handle *handle,
 {
     struct inode *inode = inode_of_nodes(nodes);
     CHECK(inode->space != NULL);
-    int result = allocator_free_node(inode->space, handle, block);
+    int result = inode->late_nodes != NULL
+                     ? late_nodes_free(inode->late_nodes, inode->space, handle, block)
+                     : allocator_free_node(inode->space, handle, block);
     if (result != 0)
         return result;
     inode_change(inode, handle);

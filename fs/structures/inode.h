@@ -20,9 +20,11 @@
 #include "fs/format/format.h"
 #include "fs/tree/tree.h"
 
+struct allocator_patience;
 struct allocator_reservation;
 struct attributes;
 struct disk_claim;
+struct late_nodes;
 struct map_reserve_draw;
 struct quota_charge;
 struct volume;
@@ -37,10 +39,11 @@ struct inode {
     struct tree map; // if inode_has_map_tree (fs/structures/map_tree.h)
     struct tree_nodes map_nodes;
     bool is_tidying; // its changes leave the file as it is, so no write or fsync waits for them
-    uint64_t *awaited_block;             // of such work, for allocator_set_impatient
+    struct allocator_patience *patience; // of such work, for allocator_set_impatient
     struct work_slice *slice;            // of long work that gives way; may be NULL
     struct allocator_reservation *space; // what changes of the tree allocate from and free to
     struct quota_charge *charge;         // of the transaction that changes it; may be NULL
+    struct late_nodes *late_nodes;       // of the transaction that changes it; may be NULL
     struct map_reserve_draw *draw;       // new nodes come from there first; may be NULL
 };
 

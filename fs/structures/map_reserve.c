@@ -17,6 +17,7 @@ enum {
     // Leaves of the spare and past blocks, their parents, and a root that overflows.
     OTHER_NODES = 16,
     LEAVES_OF_A_PLACE = 2,
+    COUNTED_LEVELS_MAX = 3, // of a map tree whose inner nodes are few enough to be read
 };
 
 struct map_reserve_draw {
@@ -41,23 +42,41 @@ int map_reserve_find(struct inode *inode, uint64_t *block_count, uint64_t *end)
 }
 
 // Each node on the way to a place may be copied, with a debt, and then split.
-static uint64_t need_of_map_tree(const struct inode *inode, uint64_t place_count)
+static uint64_t need_of_map_tree(const struct inode *inode, uint64_t place_count,
+                                 uint64_t nodes_max)
 {
     uint64_t nodes = 0, on_level = 1;
     for (unsigned level = 0; level < tree_level(&inode->map); level++) {
         nodes += on_level;
         on_level = MIN(on_level * FORMAT_MAP_RUNS_MAX, place_count * LEAVES_OF_A_PLACE);
     }
+    nodes = MIN(nodes, nodes_max);
     return 2 * nodes + nodes / ITEMS_BETWEEN_SPLITS + OTHER_NODES;
 }
 
 // Every node on the way to a place may be full already.
-uint64_t map_reserve_need(const struct inode *inode, uint64_t place_count, uint64_t item_count)
+static uint64_t need_within(const struct inode *inode, uint64_t place_count, uint64_t item_count,
+                            uint64_t nodes_max)
 {
     uint64_t levels = MAX(tree_level(&inode->tree), 1);
-    uint64_t on_ways = inode_has_map_tree(inode) ? need_of_map_tree(inode, place_count)
+    uint64_t on_ways = inode_has_map_tree(inode) ? need_of_map_tree(inode, place_count, nodes_max)
                                                  : place_count * LEAVES_OF_A_PLACE * levels;
     return on_ways + item_count / ITEMS_BETWEEN_SPLITS + OTHER_NODES;
+}
+
+uint64_t map_reserve_need(const struct inode *inode, uint64_t place_count, uint64_t item_count)
+{
+    return need_within(inode, place_count, item_count, UINT64_MAX);
+}
+
+int map_reserve_count_need(struct inode *inode, uint64_t place_count, uint64_t item_count,
+                           uint64_t *need)
+{
+    uint64_t nodes = UINT64_MAX;
+    int result =
+        tree_level(&inode->map) <= COUNTED_LEVELS_MAX ? tree_count_nodes(&inode->map, &nodes) : 0;
+    *need = need_within(inode, place_count, item_count, nodes);
+    return result;
 }
 
 bool map_reserve_draw_block(struct map_reserve_draw *draw, uint64_t *block)
@@ -119,9 +138,9 @@ int map_reserve_run(struct transaction *t, struct inode *inode,
     struct map_reserve_draw draw = {.inode = inode, .change = change, .context = context};
     t->is_owed = true;
     struct transaction drawing = *t;
-    uint64_t awaited_block;
+    struct allocator_patience patience = {.level = 0};
     allocator_set_optional(&t->space);
-    allocator_set_impatient(&t->space, &awaited_block);
+    allocator_set_impatient(&t->space, &patience);
     int result = transaction_run(t, change, context);
     bool lacks_room = result == -ENOSPC || result == -ERROR_JOURNAL_FULL || result == -EINPROGRESS;
     return lacks_room ? run_drawing(&drawing, &draw) : result;

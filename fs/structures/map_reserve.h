@@ -19,6 +19,10 @@ int map_reserve_find(struct inode *inode, uint64_t *block_count, uint64_t *end);
 // The nodes that `item_count` new items can need at worst, if they lie in `place_count` places of
 // the file and among its spare and past blocks.
 uint64_t map_reserve_need(const struct inode *inode, uint64_t place_count, uint64_t item_count);
+// The same for many places of a map tree, which may have fewer nodes than lie on the ways to them.
+// 0 or an error of the map. Waits.
+int map_reserve_count_need(struct inode *inode, uint64_t place_count, uint64_t item_count,
+                           uint64_t *need);
 
 // transaction_run for a change of the inode's map that was promised. Quotas do not refuse it, and
 // it takes the nodes from the reserve if the groups have none at hand. Waits.

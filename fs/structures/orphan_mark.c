@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/structures/orphan_mark.h"
 
+#include <errno.h>
+#include <sys/param.h>
+
 #include "fs/format/format_map.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
@@ -15,6 +18,20 @@ enum orphan_mark orphan_mark_of(const struct inode *inode)
         return ORPHAN_MARK_NONE;
     return inode_truncate_size(inode) == FORMAT_TRUNCATE_NOTHING ? ORPHAN_MARK_PAST
                                                                  : ORPHAN_MARK_TRUNCATION;
+}
+
+int orphan_mark_lock_list(const struct inode *inode, struct lock_set *set, uint32_t slot)
+{
+    struct allocator_patience *patience = inode->patience;
+    if (patience != NULL)
+        set->flags = lock_patience(MAX(patience->level, LOCK_PATIENCE_BRIEF));
+    lock_set_add(set, lock_name_orphans(slot), LOCK_EXCLUSIVE);
+    int result = lock_set_acquire(set, inode->volume);
+    if (result == -EINPROGRESS && patience != NULL)
+        patience->awaited = lock_name_orphans(slot);
+    if (result != 0)
+        lock_set_release(set);
+    return result;
 }
 
 struct marking {
@@ -47,6 +64,7 @@ static int run_marking(struct marking *marking)
         allocator_set_optional(&t.space);
     else
         allocator_allow_margin(&t.space);
+    allocator_set_impatient(&t.space, inode->patience);
     transaction_add_credits(&t, 1);
     transaction_add_cost(&t, orphan_list_cost(&marking->list));
     inode->is_tidying |= orphan_mark_of(inode) != ORPHAN_MARK_TRUNCATION;
@@ -59,8 +77,7 @@ static int mark_with_list(struct inode *inode, uint32_t slot, bool adds)
 {
     struct marking marking = {.inode = inode, .adds = adds};
     LOCK_SET(set);
-    lock_set_add(&set, lock_name_orphans(slot), LOCK_EXCLUSIVE);
-    int result = lock_set_acquire(&set, inode->volume);
+    int result = orphan_mark_lock_list(inode, &set, slot);
     if (result != 0)
         return result;
     result = orphan_list_load(&marking.list, inode->volume, slot);
@@ -89,12 +106,4 @@ bool orphan_mark_list_is_free(struct volume *volume, uint32_t slot)
                    !cluster_lock_is_held(lock, LOCK_SHARED) && !cluster_lock_is_wanted(lock);
     cluster_lock_put(lock);
     return is_free;
-}
-
-void orphan_mark_fetch_list(struct volume *volume, uint32_t slot)
-{
-    LOCK_SET(set);
-    lock_set_add(&set, lock_name_orphans(slot), LOCK_EXCLUSIVE);
-    if (lock_set_acquire(&set, volume) == 0)
-        lock_set_release(&set);
 }

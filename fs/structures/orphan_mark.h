@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 struct inode;
+struct lock_set;
 struct volume;
 
 enum orphan_mark { ORPHAN_MARK_NONE, ORPHAN_MARK_TRUNCATION, ORPHAN_MARK_PAST };
@@ -22,5 +23,5 @@ int orphan_mark_remove(struct inode *inode);
 
 // Whether a change of that slot's list would get its lock at once.
 bool orphan_mark_list_is_free(struct volume *volume, uint32_t slot);
-// Gets that lock to this node, for a caller that holds none. Waits.
-void orphan_mark_fetch_list(struct volume *volume, uint32_t slot);
+// Adds that lock to `set`, within `inode->patience`. After an error the set holds nothing. Waits.
+int orphan_mark_lock_list(const struct inode *inode, struct lock_set *set, uint32_t slot);

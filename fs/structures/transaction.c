@@ -43,6 +43,12 @@ void transaction_init(struct transaction *transaction, struct volume *volume, ui
     allocator_reservation_init(&transaction->space, volume, goal);
 }
 
+void transaction_init_for_guest(struct transaction *transaction, struct inode *inode, uint64_t goal)
+{
+    transaction_init(transaction, inode->volume, goal);
+    transaction->late_nodes.inode = inode;
+}
+
 void transaction_add_credits(struct transaction *transaction, uint32_t credits)
 {
     transaction->credits += credits;
@@ -75,6 +81,7 @@ void transaction_change_inode(struct transaction *transaction, struct inode *ino
 {
     inode_use_space(inode, &transaction->space);
     inode->charge = &transaction->charge;
+    inode->late_nodes = transaction->late_nodes.inode == inode ? &transaction->late_nodes : NULL;
     inode_change(inode, transaction->handle);
     store_announced_time(inode);
     if (!inode->is_tidying)
@@ -111,7 +118,12 @@ static int run_change(struct transaction *transaction,
     struct quota *quota = transaction->volume->quota;
     struct quota_charge *charge = &transaction->charge;
     charge->count = 0;
+    transaction->late_nodes.count = 0;
     int result = change(transaction, context);
+    if (result == 0)
+        result = late_nodes_record(transaction);
+    if (transaction->late_nodes.inode != NULL)
+        transaction->late_nodes.inode->late_nodes = NULL;
     if (result != 0 || charge->count == 0)
         return result;
     if (upcalls->quota_charge_is_covered(quota, charge)) {
@@ -188,8 +200,9 @@ static bool goes_on(struct transaction *transaction, int *result, void *context)
     return *result == 0;
 }
 
-int transaction_run(struct transaction *transaction,
-                    int (*change)(struct transaction *transaction, void *context), void *context)
+static int run_attempts(struct transaction *transaction,
+                        int (*change)(struct transaction *transaction, void *context),
+                        void *context)
 {
     const struct volume_upcalls *upcalls = transaction->volume->upcalls;
     struct quota *quota = transaction->volume->quota;
@@ -209,6 +222,19 @@ int transaction_run(struct transaction *transaction,
         allocator_release(&transaction->space);
     } while (goes_on(transaction, &result, context));
     upcalls->quota_charge_end(quota, &transaction->charge);
+    return result;
+}
+
+int transaction_run(struct transaction *transaction,
+                    int (*change)(struct transaction *transaction, void *context), void *context)
+{
+    if (transaction->late_nodes.inode == NULL)
+        return run_attempts(transaction, change, context);
+    const struct transaction fresh = *transaction;
+    int result;
+    do {
+        result = run_attempts(transaction, change, context);
+    } while (late_nodes_retry(transaction, &fresh, result));
     return result;
 }
 

@@ -20,6 +20,7 @@
 #include <time.h>
 
 #include "fs/allocator/allocator.h"
+#include "fs/structures/late_nodes.h"
 #include "fs/structures/quota_charge.h"
 #include "fs/tree/tree.h"
 
@@ -41,9 +42,10 @@ struct transaction {
     // what `change` did outside of blocks. May be NULL.
     void (*undo)(struct transaction *transaction, void *context);
     struct quota_charge charge; // what owners use more or less, of the open handle
-    unsigned take_count;        // how often shares were taken for it
-    bool must_fit;              // is refused by quotas even if it may use the last blocks
-    bool is_owed;               // completes what was acknowledged: quotas do not refuse it
+    struct late_nodes late_nodes;
+    unsigned take_count; // how often shares were taken for it
+    bool must_fit;       // is refused by quotas even if it may use the last blocks
+    bool is_owed;        // completes what was acknowledged: quotas do not refuse it
 };
 
 enum {
@@ -53,6 +55,9 @@ enum {
 
 // `goal`: a block near which new ones should lie; 0: anywhere.
 void transaction_init(struct transaction *transaction, struct volume *volume, uint64_t goal);
+// The same for a change of a regular file's map that a guest may be waiting for.
+void transaction_init_for_guest(struct transaction *transaction, struct inode *inode,
+                                uint64_t goal);
 void transaction_add_credits(struct transaction *transaction, uint32_t credits);
 // Of a tree's change. The blocks of new nodes are asked for only when it turns out that the change
 // needs them, which is rare.

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "fs/allocator/allocator.h"
 #include "fs/files/live_inode.h"
 #include "fs/locks/lock_set.h"
 #include "fs/maps/debt_batch.h"
@@ -205,10 +206,10 @@ static void look_at_map(struct maps_world *w, const struct maps_file *file, stru
         w->tally.indebted_clones += map_tree_oldest_debt(&inode, &debt) == 0;
     }
     for (int result = 0; steps > 0 && result == 0; steps--) {
-        uint64_t awaited_block = 0;
-        inode.awaited_block = steps % 2 == 0 ? &awaited_block : NULL;
+        struct allocator_patience patience = {.level = 0};
+        inode.patience = steps % 2 == 0 ? &patience : NULL;
         result = debt_batch_step(&batch, &inode);
-        result = result == -EINPROGRESS && awaited_block != 0 ? 0 : result;
+        result = result == -EINPROGRESS && patience.awaited.type != 0 ? 0 : result;
         judge(w, file, "payment", steps, result == -ENOENT ? 0 : result);
     }
     debt_batch_end(&batch);

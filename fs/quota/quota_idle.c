@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is not used any more goes back: entries that were idle for a while, and all of them when the
-// node unmounts. A frozen volume is left alone: whoever is short finds them.
+// node unmounts. A frozen volume is left alone: whoever is short finds them. An unlimited share
+// keeps nothing from other nodes, and stays: taking it again may wait for a stalled one (rule 137).
 #include "fs/quota/quota_private.h"
 
 #include <stddef.h>
 
+#include "base/sabotage.h"
 #include "fs/locks/freeze.h"
 #include "fs/volume/volume.h"
 
@@ -31,6 +33,15 @@ void quota_idle_later(struct quota *quota)
     arm(quota);
 }
 
+static bool is_unlimited(const struct quota_ledger *ledger, int index)
+{
+    struct format_quota_entry entry;
+    quota_entry_read(ledger, index, &entry);
+    return entry.block_share == QUOTA_SHARE_ENDLESS &&
+           (entry.inode_share == QUOTA_SHARE_ENDLESS || entry.inode_share == 0) &&
+           !SABOTAGE(stall_share_returned);
+}
+
 // This node's entries that nobody has used since `until_ns`, as long as nobody asks for the ledger.
 static unsigned list_idle(const struct quota *quota, uint64_t until_ns, struct quota_owner *owners,
                           unsigned *left)
@@ -39,7 +50,7 @@ static unsigned list_idle(const struct quota *quota, uint64_t until_ns, struct q
     unsigned count = 0;
     *left = 0;
     for (int i = 0; ledger != NULL && i < LEDGER_ENTRIES_ALL; i++) {
-        if (ledger->keys[i] == 0)
+        if (ledger->keys[i] == 0 || (!quota->is_stopped && is_unlimited(ledger, i)))
             continue;
         if (ledger->used_ns[i] <= until_ns)
             owners[count++] = quota_ledger_owner(ledger, i);

@@ -24,7 +24,6 @@
 #include "fs/files/open_inode.h"
 #include "fs/files/past_blocks.h"
 #include "fs/format/format_map.h"
-#include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/maps/work_slice.h"
@@ -189,9 +188,7 @@ static bool is_freezing_here(struct work_slice *slice)
 // The kernel's truncations are let in while a freeze begins, and do not hold its lock.
 static int settle_until_freeze(struct inode *inode)
 {
-    struct freeze_gate *gate = inode->volume->freeze_gate;
-    struct lock_set freeze = {.entries = {{lock_name_freeze(), LOCK_SHARED, gate->lock}},
-                              .count = 1};
+    struct lock_set freeze = work_slice_freeze_lock(inode->volume);
     struct work_slice slice = {.locks = &freeze, .must_end = is_freezing_here};
     inode->slice = &slice;
     int result = file_size_settle(inode);

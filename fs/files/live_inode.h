@@ -41,7 +41,16 @@ struct live_inodes_meant {
     uint32_t count;
     uint64_t generation_mask;          // the bits that the caller knows
     struct request_progress *progress; // NULL: not recorded
+    bool is_cut_short;                 // request_is_cut_short
 };
+
+// Whether the running coroutine's caller has died, or its worker is being restarted. Long work then
+// ends with -EINTR after its slice (rule 138).
+static inline bool request_is_cut_short(const struct scheduler *scheduler)
+{
+    const struct live_inodes_meant *meant = coroutine_local(scheduler);
+    return meant != NULL && meant->is_cut_short;
+}
 
 // That of the running coroutine's request, or NULL.
 static inline struct request_progress *request_progress(const struct scheduler *scheduler)

@@ -297,12 +297,13 @@ static void request_body(void *argument)
 //   1.0   SIGKILL ─► INTERRUPT ─► libfuse notes it
 //   1.2   patrol: interrupted, and the thread has a SIGKILL pending: the wait ends with EINTR
 //
-// An operation that has begun to change something is waited out: whoever sees the process dead must
-// not see its work done later.
+// An operation that has begun to change something is waited out, or its present slice: whoever sees
+// the process dead must not see its work done later.
 
 static void end_wait(struct fuse_request *request)
 {
     struct volume *volume = request->server->volume;
+    request->meant.is_cut_short = true;
     if (request->is_at_gate)
         wait_queue_wake_this(volume->scheduler, &request->server->gate_waiters, request->coroutine);
     else

@@ -3,16 +3,18 @@
 
 #include <errno.h>
 
-#include "fs/locks/lock_set.h"
+#include "base/sabotage.h"
+#include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
 #include "fs/structures/transaction.h"
+#include "fs/volume/volume.h"
 
 // Every guest waits for a freeze. Other requests could come so often that no slice got beyond its
 // reads, so they wait for its first change.
 static bool is_wanted(const struct work_slice *slice)
 {
-    for (size_t i = 0; i < slice->locks->count; i++) {
+    for (size_t i = 0; i < slice->locks->count && !SABOTAGE(slice_keeps_locks); i++) {
         bool is_freeze = slice->locks->entries[i].name.type == LOCK_FREEZE;
         if ((is_freeze || slice->has_advanced) &&
             cluster_lock_is_wanted(slice->locks->entries[i].lock))
@@ -21,15 +23,25 @@ static bool is_wanted(const struct work_slice *slice)
     return false;
 }
 
-int work_slice_pause(struct inode *inode, bool has_advanced)
+int work_slice_step(struct work_slice *slice, struct volume *volume, bool has_advanced)
 {
-    struct work_slice *slice = inode->slice;
     if (slice != NULL) {
         slice->step_count++;
         slice->has_advanced |= has_advanced;
         if ((slice->must_end != NULL && slice->must_end(slice)) || is_wanted(slice))
             return -ERESTART;
     }
-    transaction_pause(inode->volume);
+    transaction_pause(volume);
     return 0;
+}
+
+int work_slice_pause(struct inode *inode, bool has_advanced)
+{
+    return work_slice_step(inode->slice, inode->volume, has_advanced);
+}
+
+struct lock_set work_slice_freeze_lock(struct volume *volume)
+{
+    return (struct lock_set){
+        .entries = {{lock_name_freeze(), LOCK_SHARED, volume->freeze_gate->lock}}, .count = 1};
 }

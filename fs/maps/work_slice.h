@@ -7,8 +7,9 @@
 
 #include <stdbool.h>
 
+#include "fs/locks/lock_set.h"
+
 struct inode;
-struct lock_set;
 struct volume;
 
 enum { WORK_SLICE_STEPS = 128 }; // after which other work of the same kind gets a turn
@@ -25,3 +26,8 @@ struct work_slice {
 // Between two steps, in place of transaction_pause. `has_advanced`: as in the slice. 0, which is
 // the only answer for an inode without a slice; or -ERESTART, which the caller passes on. Waits.
 int work_slice_pause(struct inode *inode, bool has_advanced);
+// The same for work that keeps its own place, and whose steps must not see the slice.
+int work_slice_step(struct work_slice *slice, struct volume *volume, bool has_advanced);
+
+// `locks` for work that holds no lock set. It is only to be looked at.
+struct lock_set work_slice_freeze_lock(struct volume *volume);

@@ -1,11 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // fallocate(2): allocate, punch, zero. Large ones are many transactions; each leaves a file that is
-// right, so a crash in between leaves some of it done. When the volume fills up, what was allocated
-// so far is given back.
+// right, so a crash in between leaves some of it done. They go in slices, from the front, and
+// release their locks when these are wanted (rule 138). When the volume fills up, what the present
+// slice has allocated is given back. Others may rely on the blocks of earlier slices by then.
+//
+//   allocate   CHECKING ─► GIVING
+//   zero       CHECKING ─► GIVING ─► EDGES ─► CLEARING
+//   punch                            EDGES ─► CLEARING
 #include <errno.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/check.h"
@@ -23,24 +29,67 @@
 #include "fs/files/intent_flag.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/maps/work_slice.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 #include "fs/walks/ahead_seek.h"
 
+// The effort of a step, in runs that are looked at.
+enum { STEP_EFFORT = 256, TRANSACTION_EFFORT = 16, PUNCH_EFFORT = 4 };
+// One shared extent can span a reference count for each 64 KiB.
+enum { SHARED_BLOCKS_OF_A_STEP = 1 << 15 };
+
+enum allocating_phase { CHECKING, GIVING, EDGES, CLEARING };
+
 struct allocating {
+    struct work_slice slice; // first
     struct open_inode *open;
     struct inode *inode;
-    uint64_t offset, end;        // bytes
-    struct written_ranges given; // what was a hole before
-    unsigned run_count;          // looked at
+    uint64_t offset, end; // bytes
+    enum allocating_phase phase;
+    uint64_t at;                 // the block where the phase continues
+    uint64_t missing;            // blocks, as far as they are checked
+    struct written_ranges given; // what was a hole before this slice
+    unsigned effort;             // of the step so far
 };
 
-// A file may have millions of runs: others have their turn now and then.
-static void pause_after_many(struct allocating *a)
+static bool is_cut_short(struct work_slice *slice)
 {
-    enum { RUNS_BEFORE_PAUSE = 256 };
-    if (++a->run_count % RUNS_BEFORE_PAUSE == 0)
-        coroutine_pause(a->open->volume->scheduler);
+    return request_is_cut_short(((struct allocating *)slice)->open->volume->scheduler);
+}
+
+// Before more work. 0, or -ERESTART if the slice is over. A small request is a single step.
+static int pause_if_due(struct allocating *a)
+{
+    if (a->effort < STEP_EFFORT)
+        return 0;
+    a->effort = 0;
+    coroutine_enter_background(a->open->volume->scheduler); // others get its locks at once
+    return work_slice_step(SABOTAGE(long_allocate_whole) ? NULL : &a->slice, a->open->volume, true);
+}
+
+static void note_transaction(struct allocating *a)
+{
+    a->effort += TRANSACTION_EFFORT;
+    coroutine_pause(a->open->volume->scheduler);
+}
+
+static void begin_phase(struct allocating *a, enum allocating_phase phase, uint64_t block)
+{
+    a->phase = phase;
+    a->at = block;
+}
+
+// The run that begins at the phase's block, up to `end`. 0, -ERESTART or an error.
+static int next_run(struct allocating *a, struct open_inode *open, uint64_t end, struct extent *run)
+{
+    int result = pause_if_due(a);
+    if (result == 0)
+        result = file_map_lookup(a->inode, open, a->at, run);
+    if (result == 0)
+        run->block_count = MIN(run->block_count, end - a->at);
+    a->effort++;
+    return result;
 }
 
 static uint64_t block_behind(uint64_t offset)
@@ -50,26 +99,20 @@ static uint64_t block_behind(uint64_t offset)
 
 // --- holes to unwritten blocks ---------------------------------------------------------------
 
-static int give_blocks(struct allocating *a, uint64_t first, uint64_t end)
+static int give_blocks(struct allocating *a, uint64_t end)
 {
-    int result = 0;
-    for (uint64_t block = first; result == 0 && block < end;) {
-        struct extent run;
-        uint64_t count;
-        result = file_map_lookup(a->inode, a->open, block, &run);
+    for (struct extent run; a->at < end; a->at += run.block_count) {
+        int result = next_run(a, a->open, end, &run);
+        if (result == 0 && run.state == EXTENT_HOLE)
+            result = file_blocks_allocate(a->inode, a->at, run.block_count, &run.block_count);
         if (result != 0)
-            break;
-        count = run.block_count < end - block ? run.block_count : end - block;
-        if (run.state == EXTENT_HOLE) {
-            result = file_blocks_allocate(a->inode, block, count, &count);
-            if (result == 0)
-                written_ranges_add(&a->given, block, count);
-            coroutine_pause(a->open->volume->scheduler);
-        }
-        block += count;
-        pause_after_many(a);
+            return result;
+        if (run.state != EXTENT_HOLE)
+            continue;
+        written_ranges_add(&a->given, a->at, run.block_count);
+        note_transaction(a);
     }
-    return result;
+    return 0;
 }
 
 static void take_back(struct allocating *a)
@@ -83,30 +126,28 @@ static void take_back(struct allocating *a)
 }
 
 // A volume that cannot hold it is not tried: its last blocks would be locked, taken, given back.
-static int check_space(struct allocating *a, uint64_t first, uint64_t end)
+static int check_space(struct allocating *a, uint64_t end)
 {
-    uint64_t missing = 0;
-    for (uint64_t block = first; block < end;) {
-        struct extent run;
-        int result = file_map_lookup(a->inode, a->open, block, &run);
+    for (struct extent run; a->at < end; a->at += run.block_count) {
+        int result = next_run(a, a->open, end, &run);
         if (result != 0)
             return result;
-        uint64_t count = run.block_count < end - block ? run.block_count : end - block;
-        if (run.state == EXTENT_HOLE)
-            missing += count;
-        block += count;
-        pause_after_many(a);
+        a->missing += run.state == EXTENT_HOLE ? run.block_count : 0;
     }
-    return allocator_check_room(a->open->volume, missing);
+    begin_phase(a, GIVING, a->offset / BLOCK_BYTES);
+    return allocator_check_room(a->open->volume, a->missing);
 }
 
 static int allocate_range(struct allocating *a)
 {
-    uint64_t first = a->offset / BLOCK_BYTES, end = block_behind(a->end);
-    int result = check_space(a, first, end);
+    uint64_t end = block_behind(a->end);
+    int result = a->phase == CHECKING ? check_space(a, end) : 0;
+    if (result != 0 || a->phase != GIVING)
+        return result;
+    result = give_blocks(a, end);
     if (result == 0)
-        result = give_blocks(a, first, end);
-    if (result != 0)
+        a->phase = EDGES;
+    else if (result != -ERESTART)
         take_back(a);
     a->open->ahead_first = a->open->ahead_end = 0; // what is there now was asked for
     return result;
@@ -184,12 +225,60 @@ static int zero_edges(struct allocating *a)
     return result;
 }
 
+static int begin_clearing(struct allocating *a)
+{
+    if (a->phase != EDGES)
+        return 0;
+    begin_phase(a, CLEARING, block_behind(a->offset));
+    return zero_edges(a);
+}
+
+// --- holes -----------------------------------------------------------------------------------
+
+// The blocks that one step punches.
+struct window {
+    uint64_t first, end;
+    uint64_t shared_count;
+    unsigned effort;
+};
+
+static bool extend_window(void *context, const struct extent *extent)
+{
+    struct window *window = context;
+    uint64_t first = MAX(extent->file_block, window->first), end = extent_end(extent);
+    if (extent->is_shared) {
+        end = MIN(end, first + (SHARED_BLOCKS_OF_A_STEP - window->shared_count));
+        window->shared_count += end - first;
+    }
+    window->effort += extent->state == EXTENT_HOLE ? extent_weight(extent) : PUNCH_EFFORT;
+    if (window->effort >= STEP_EFFORT || window->shared_count == SHARED_BLOCKS_OF_A_STEP)
+        window->end = MIN(window->end, end);
+    return end < window->end;
+}
+
+// On a full volume the rest of the range may free the node that one window lacks.
+static int punch_window(struct allocating *a, uint64_t end)
+{
+    struct window window = {.first = a->at, .end = end};
+    int result = extent_map_iterate(a->inode, a->at, extend_window, &window);
+    if (result == 0)
+        result = file_blocks_discard(a->inode, a->at, window.end - a->at);
+    if (result == -ENOSPC && window.end < end) {
+        window.end = end;
+        result = file_blocks_discard(a->inode, a->at, end - a->at);
+    }
+    if (result == 0)
+        a->at = window.end;
+    a->effort = STEP_EFFORT;
+    return result;
+}
+
 static int punch_range(struct allocating *a)
 {
-    uint64_t first = block_behind(a->offset), end = a->end / BLOCK_BYTES;
-    int result = zero_edges(a);
-    if (result == 0 && first < end)
-        result = file_blocks_discard(a->inode, first, end - first);
+    uint64_t end = a->end / BLOCK_BYTES;
+    int result = begin_clearing(a);
+    while (result == 0 && a->at < end && (result = pause_if_due(a)) == 0)
+        result = punch_window(a, end);
     return result;
 }
 
@@ -214,14 +303,15 @@ static int change_to_unwritten(struct transaction *t, void *context)
     return result;
 }
 
-static int unwrite_run(struct inode *inode, const struct extent *run, uint64_t count)
+static int unwrite_run(struct inode *inode, const struct extent *run)
 {
+    uint64_t count = run->block_count;
     struct unwriting u = {.inode = inode};
     int result = extent_map_plan_removal(inode, run->file_block, count, 1, &u.removal);
     if (result != 0)
         return result;
     struct transaction t;
-    transaction_init(&t, inode->volume, run->volume_block);
+    transaction_init_for_guest(&t, inode, run->volume_block);
     transaction_add_credits(&t, 1);
     transaction_add_cost(&t, extent_map_remove_cost(inode, u.removal.count));
     transaction_add_cost(&t, extent_map_insert_cost(inode));
@@ -234,10 +324,10 @@ static int unwrite_run(struct inode *inode, const struct extent *run, uint64_t c
 
 // Blocks that others may own go, and new ones come in their place if there is space: else the range
 // reads as zeros all the same.
-static int replace_shared(struct inode *inode, const struct extent *run, uint64_t count)
+static int replace_shared(struct inode *inode, const struct extent *run)
 {
-    uint64_t end = run->file_block + count, allocated;
-    int result = file_blocks_discard(inode, run->file_block, count);
+    uint64_t end = extent_end(run), allocated;
+    int result = file_blocks_discard(inode, run->file_block, run->block_count);
     if (result != 0)
         return result;
     for (uint64_t block = run->file_block; result == 0 && block < end; block += allocated)
@@ -246,15 +336,22 @@ static int replace_shared(struct inode *inode, const struct extent *run, uint64_
 }
 
 // The flag of an extent outlives its other owners. A thick disk keeps such blocks, because a full
-// volume might not give it others.
+// volume might not give it others. Otherwise the answer is not worth a long wait (rule 137), and
+// with a map tree it may take all of the debts.
 static int find_own_part(struct allocating *a, struct extent *run)
 {
-    struct volume *volume = a->open->volume;
-    // With a map tree the answer may take all of the debts.
-    bool may_wait = !inode_has_map_tree(a->inode) || allocator_is_short(volume) ||
-                    file_blocks_lack_room(a->inode, run->block_count);
-    uint64_t sole;
-    int result = copy_on_write_count_sole(a->inode, run, may_wait, &sole);
+    struct inode *inode = a->inode;
+    struct allocator_patience patience = {.level = LOCK_PATIENCE_BRIEF};
+    uint64_t sole = 0;
+    int result = -EINPROGRESS;
+    if (!inode_has_map_tree(inode))
+        result = allocator_count_sole_waiting(inode->volume, &patience, run->volume_block,
+                                              run->block_count, &sole);
+    if (result == -EINPROGRESS) {
+        bool may_wait =
+            allocator_is_short(inode->volume) || file_blocks_lack_room(inode, run->block_count);
+        result = copy_on_write_count_sole(inode, run, may_wait, &sole);
+    }
     if (result == 0 && sole > 0) {
         run->block_count = sole;
         run->is_shared = false;
@@ -262,35 +359,33 @@ static int find_own_part(struct allocating *a, struct extent *run)
     return result;
 }
 
-static int unwrite_blocks(struct allocating *a, uint64_t first, uint64_t end)
+static int unwrite_blocks(struct allocating *a, uint64_t end)
 {
-    int result = 0;
-    for (uint64_t block = first; result == 0 && block < end;) {
-        struct extent run;
-        result = file_map_lookup(a->inode, NULL, block, &run);
-        if (result == 0 && run.is_shared)
+    for (struct extent run; a->at < end; a->at += run.block_count) {
+        int result = next_run(a, NULL, end, &run);
+        if (result == 0 && run.is_shared) {
+            run.block_count = MIN(run.block_count, SHARED_BLOCKS_OF_A_STEP);
             result = find_own_part(a, &run);
+        }
+        if (result == 0 && run.state == EXTENT_WRITTEN_RUN) {
+            result = run.is_shared ? replace_shared(a->inode, &run) : unwrite_run(a->inode, &run);
+            a->effort +=
+                run.is_shared && run.block_count == SHARED_BLOCKS_OF_A_STEP ? STEP_EFFORT : 0;
+            note_transaction(a);
+        }
         if (result != 0)
-            break;
-        uint64_t count = run.block_count < end - block ? run.block_count : end - block;
-        if (run.is_shared)
-            result = replace_shared(a->inode, &run, count);
-        else if (run.state == EXTENT_WRITTEN_RUN)
-            result = unwrite_run(a->inode, &run, count);
-        block += count;
-        coroutine_pause(a->open->volume->scheduler);
+            return result;
     }
-    return result;
+    return 0;
 }
 
 static int zero_range(struct allocating *a)
 {
-    uint64_t first = block_behind(a->offset), end = a->end / BLOCK_BYTES;
     int result = allocate_range(a);
     if (result == 0)
-        result = zero_edges(a);
-    if (result == 0 && first < end && !SABOTAGE(zero_keeps_written))
-        result = unwrite_blocks(a, first, end);
+        result = begin_clearing(a);
+    if (result == 0 && !SABOTAGE(zero_keeps_written))
+        result = unwrite_blocks(a, a->end / BLOCK_BYTES);
     return result;
 }
 
@@ -377,34 +472,54 @@ static int check_request(int mode, uint64_t offset, uint64_t length)
     return offset > FORMAT_FILE_BYTES_MAX || length > FORMAT_FILE_BYTES_MAX - offset ? -EFBIG : 0;
 }
 
+// `zeros` stays in the order of writes from the first slice that meets a mapping to the end.
+static int run_slice(struct allocating *a, struct open_file *file, int mode,
+                     struct recent_write *zeros)
+{
+    struct inode inode;
+    uint64_t length = a->end - a->offset;
+    LOCK_SET(set);
+    int result = live_inode_acquire(&inode, &set, a->open->volume, a->open->number, LOCK_EXCLUSIVE);
+    if (result != 0)
+        return result;
+    a->inode = &inode;
+    a->slice = (struct work_slice){.locks = &set, .must_end = is_cut_short};
+    file->has_allocated |= (mode & FALLOC_FL_PUNCH_HOLE) == 0;
+    written_ranges_init(&a->given);
+    result = open_inode_is_shut_out(a->open, &inode) ? -EBUSY : check_protection(&inode, mode);
+    if (result == 0 && takes_away(mode) && a->open->pages.mappers > 0 && !zeros->is_added)
+        recent_writes_add(&a->open->recent_writes, zeros, a->offset, NULL, length);
+    if (result == 0)
+        result = allocate_loaded(a, mode);
+    if (result == 0 && (mode & FALLOC_FL_PUNCH_HOLE) != 0)
+        result = ahead_seek_finish_punch(file, &inode, a->offset, length);
+    written_ranges_deinit(&a->given);
+    live_inode_release(&inode, &set);
+    a->inode = NULL;
+    a->slice.locks = NULL;
+    return result;
+}
+
 int operation_allocate(struct volume *volume, struct open_file *file, int mode, uint64_t offset,
                        uint64_t length)
 {
-    struct inode inode;
-    struct allocating a = {
-        .open = file->inode, .inode = &inode, .offset = offset, .end = offset + length};
-    LOCK_SET(set);
+    struct allocating a = {.open = file->inode, .offset = offset, .end = offset + length};
+    struct recent_write zeros = {.is_added = false};
     int result = check_request(mode, offset, length);
     if (result == 0)
         result = transaction_check_writable(volume);
-    if (result == 0)
-        result = live_inode_acquire(&inode, &set, volume, file->inode->number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
-    file->has_allocated |= (mode & FALLOC_FL_PUNCH_HOLE) == 0;
-    written_ranges_init(&a.given);
-    result = open_inode_is_shut_out(a.open, &inode) ? -EBUSY : check_protection(&inode, mode);
-    struct recent_write zeros = {.is_added = false};
-    if (result == 0 && takes_away(mode) && a.open->pages.mappers > 0)
-        recent_writes_add(&a.open->recent_writes, &zeros, offset, NULL, length);
-    if (result == 0)
-        result = allocate_loaded(&a, mode);
-    if (result == 0 && (mode & FALLOC_FL_PUNCH_HOLE) != 0)
-        result = ahead_seek_finish_punch(file, &inode, offset, length);
-    written_ranges_deinit(&a.given);
-    live_inode_release(&inode, &set);
-    if (result == 0 && zeros.is_added)
-        result = page_loans_written(&a.open->pages, volume->locks, a.open->number, offset, length);
+    begin_phase(&a, (mode & FALLOC_FL_PUNCH_HOLE) != 0 ? EDGES : CHECKING, offset / BLOCK_BYTES);
+    while ((result = run_slice(&a, file, mode, &zeros)) == -ERESTART && !is_cut_short(&a.slice))
+        coroutine_pause(volume->scheduler);
+    // Pages of the part that is done go, also if the rest is not.
+    uint64_t done = result == 0           ? length
+                    : a.phase == CLEARING ? MIN(a.at * BLOCK_BYTES - offset, length)
+                                          : 0;
+    int dropped = zeros.is_added && done > 0 ? page_loans_written(&a.open->pages, volume->locks,
+                                                                  a.open->number, offset, done)
+                                             : 0;
     recent_writes_remove(&a.open->recent_writes, &zeros);
-    return result;
+    return result == -ERESTART ? -EINTR : result != 0 ? result : dropped;
 }

@@ -14,6 +14,7 @@
 #include "fs/files/spare_blocks.h"
 #include "fs/files/write_offers.h"
 #include "fs/lanes/first_writes.h"
+#include "fs/maps/map_debts.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -171,8 +172,12 @@ static int redeem(struct open_inode *open, struct inode *inode, const struct rec
             result = spare_blocks_place_again(inode, place, &run);
         if (result != 0)
             return result == -ENOENT ? 0 : result;
-        if (run.state == EXTENT_UNWRITTEN_RUN && run.volume_block == place)
-            open_inode_add_written(open, &run, NULL);
+        if (run.state != EXTENT_UNWRITTEN_RUN || run.volume_block != place)
+            continue;
+        result = run.is_frozen ? map_debts_own_promised_leaf(inode, run.file_block) : 0;
+        if (result != 0 && result != -ENOSPC) // the flush tries what else there is
+            return result;
+        open_inode_add_written(open, &run, NULL);
     }
     return 0;
 }

@@ -117,6 +117,15 @@ unsigned inode_locks_uses(const struct inode_locks *locks, uint64_t number)
     return lock != NULL ? lock->uses : 0;
 }
 
+bool inode_locks_are_wanted(const struct inode_locks *locks)
+{
+    for (size_t i = 0; i < locks->count; i++) {
+        if (locks->locks[i].lock != NULL && cluster_lock_is_wanted(locks->locks[i].lock))
+            return true;
+    }
+    return false;
+}
+
 void inode_locks_drop(struct inode_locks *locks, uint64_t number)
 {
     struct inode_lock *lock = find(locks, number);

@@ -3,6 +3,7 @@
 // the order of their numbers, and let go one by one.
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -25,6 +26,8 @@ int inode_locks_acquire(struct inode_locks *locks, struct volume *volume, const 
                         size_t count);
 // How often the number was named and not dropped since.
 unsigned inode_locks_uses(const struct inode_locks *locks, uint64_t number);
+// Whether cluster_lock_is_wanted of one that is held.
+bool inode_locks_are_wanted(const struct inode_locks *locks);
 // One use of the number less; with the last one its lock goes.
 void inode_locks_drop(struct inode_locks *locks, uint64_t number);
 // All that are left. Pauses if there are many.

@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
-#include "fs/data/file_clone.h"
+#include "fs/allocator/allocator_usage.h"
 #include "fs/data/file_inline.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_size.h"
@@ -22,11 +22,13 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/inode_locks.h"
+#include "fs/maps/work_slice.h"
 #include "fs/operations/clone_group.h"
 #include "fs/operations/operation_private.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
+#include "fs/walks/file_clone.h"
 #include "fs/walks/map_clone.h"
 #include "journal/journal.h"
 
@@ -36,8 +38,34 @@ struct cloning {
     struct inode from, to;
     bool is_loaded;
     bool shares_map;
-    bool is_allowed; // by quotas
+    bool is_allowed;          // by quotas
+    struct work_slice *slice; // in which a map is copied; may be NULL
 };
+
+// Copying a map gives way to a freeze and a restart (rule 138).
+struct copy_slice {
+    struct work_slice slice; // first
+    struct lock_set freeze;
+    struct volume *volume;
+    const struct inode_locks *locks; // and to whoever wants one of these; may be NULL
+};
+
+static bool must_end_copy(struct work_slice *slice)
+{
+    const struct copy_slice *copy = (struct copy_slice *)slice;
+    return request_is_cut_short(copy->volume->scheduler) ||
+           (copy->locks != NULL && inode_locks_are_wanted(copy->locks));
+}
+
+static struct work_slice *copy_slice_init(struct copy_slice *copy, struct volume *volume,
+                                          const struct inode_locks *locks)
+{
+    *copy = (struct copy_slice){{.locks = &copy->freeze, .must_end = must_end_copy},
+                                work_slice_freeze_lock(volume),
+                                volume,
+                                locks};
+    return &copy->slice;
+}
 
 // --- the volume's feature -----------------------------------------------------------------------
 
@@ -71,8 +99,9 @@ static int enable_clones(struct volume *volume)
 
 // --- a map that can be shared --------------------------------------------------------------------
 
-// With LOCK_SHARED it only looks.
-static int prepare_some(struct volume *volume, uint64_t number, enum lock_mode mode, bool *has_more)
+// With LOCK_SHARED it only looks. `*node`: the one that a clone would share, or 0.
+static int prepare_some(struct volume *volume, uint64_t number, enum lock_mode mode, bool *has_more,
+                        uint64_t *node)
 {
     struct inode inode;
     LOCK_SET(set);
@@ -83,24 +112,42 @@ static int prepare_some(struct volume *volume, uint64_t number, enum lock_mode m
     if (mode == LOCK_EXCLUSIVE && map_clone_needs_preparing(open, &inode))
         result = map_clone_prepare_some(open, &inode);
     *has_more = map_clone_needs_preparing(open, &inode);
+    if (result == 0)
+        result = map_clone_find_node(&inode, node);
     if (inode_has_map_tree(&inode)) // its guest gets the locks back at once
         coroutine_enter_background(volume->scheduler);
     live_inode_release(&inode, &set);
     return result;
 }
 
+// Otherwise the guest would wait with the clone for that group's lock (rule 137). An error is left
+// for the clone to meet.
+static void fetch_count(struct volume *volume, uint64_t node)
+{
+    uint64_t shared;
+    if (node == 0 || freeze_enter(volume->freeze) != 0)
+        return;
+    allocator_count_shared(volume, node, 1, &shared);
+    freeze_leave(volume->freeze);
+}
+
 int operation_prepare_clone(struct volume *volume, uint64_t inode)
 {
     bool has_more = false;
+    uint64_t node = 0;
     int result = transaction_check_writable(volume);
     if (result == 0)
-        result = prepare_some(volume, inode, LOCK_SHARED, &has_more);
-    if (result != 0 || !has_more || volume->upcalls->volume_allow_shared_maps(volume) != 0)
+        result = prepare_some(volume, inode, LOCK_SHARED, &has_more, &node);
+    if (result != 0 || (has_more && volume->upcalls->volume_allow_shared_maps(volume) != 0))
         return result;
     while (result == 0 && has_more) {
-        result = prepare_some(volume, inode, LOCK_EXCLUSIVE, &has_more);
+        result = request_is_cut_short(volume->scheduler)
+                     ? -EINTR
+                     : prepare_some(volume, inode, LOCK_EXCLUSIVE, &has_more, &node);
         coroutine_pause(volume->scheduler);
     }
+    if (result == 0)
+        fetch_count(volume, node);
     return result;
 }
 
@@ -182,6 +229,7 @@ static int clone_blocks(struct cloning *c)
         .block_count = (size + BLOCK_BYTES - 1) / BLOCK_BYTES,
         .size = size,
         .is_allowed = c->is_allowed,
+        .slice = map_clone_is_large(&c->from) ? c->slice : NULL,
     };
     int result = file_clone_blocks(&clone);
     return result != 0 ? result : file_size_set(&c->to, c->to_open, size);
@@ -199,7 +247,7 @@ static int clone_loaded(struct cloning *c)
     if (result < 0)
         return result;
     result = result == 1 ? copy_inline(c) : clone_blocks(c);
-    if (result != 0)
+    if (result != 0 && result != -ERESTART)
         file_size_set(&c->to, c->to_open, 0); // what it got so far goes again
     return result;
 }
@@ -212,7 +260,13 @@ struct group {
     size_t count;
     struct inode_locks locks;
     bool is_allowed; // quotas have been asked for all of it
+    bool gives_way;
+    size_t begun_count; // pairs
 };
+
+// A copy that has given way begins again, for a new moment. So that it ends in spite of frequent
+// freezes, it does that only a few times.
+enum { ATTEMPTS_MAX = 4 };
 
 static int prepare_all(const struct group *group)
 {
@@ -348,7 +402,11 @@ static int copy_times(struct cloning *c)
 
 static int clone_pair(const struct group *group, const struct clone_pair *pair, bool *shares_map)
 {
-    struct cloning c = {.is_allowed = group->is_allowed};
+    struct copy_slice slice;
+    struct cloning c = {
+        .is_allowed = group->is_allowed,
+        .slice = group->gives_way ? copy_slice_init(&slice, group->volume, NULL) : NULL,
+    };
     int result = load(&c, group->volume, pair->from, pair->to);
     if (result == 0)
         result = clone_loaded(&c);
@@ -359,8 +417,18 @@ static int clone_pair(const struct group *group, const struct clone_pair *pair, 
     return result;
 }
 
-// Whose clone is done may be written again. A target that shares a map stays locked until the
-// nodes are in place, and no replay can write them any more (rule 91).
+// A target that shares a map stays locked until the nodes are in place, and no replay can write
+// them any more (rule 91).
+static int put_nodes_in_place(struct volume *volume)
+{
+    int result = SABOTAGE(map_skip_checkpoint) ? 0 : journal_checkpoint(volume->journal);
+    if (result != 0)
+        volume_fail(volume, result, "cloning a file");
+    return result;
+}
+
+// Whose clone is done may be written again. A target that has shared a map may not be able to do
+// so a second time, so the group does not give way after that.
 static int clone_all(struct group *group)
 {
     bool needs_checkpoint = false;
@@ -368,15 +436,15 @@ static int clone_all(struct group *group)
     for (size_t i = 0; i < group->count && result == 0; i++) {
         bool shares_map;
         result = clone_pair(group, &group->pairs[i], &shares_map);
-        needs_checkpoint |= shares_map && !SABOTAGE(map_skip_checkpoint);
+        needs_checkpoint |= shares_map;
+        group->gives_way &= !shares_map;
+        group->begun_count = i + 1;
         inode_locks_drop(&group->locks, group->pairs[i].from);
         if (!shares_map)
             inode_locks_drop(&group->locks, group->pairs[i].to);
         coroutine_pause_in_loop(group->volume->scheduler, i);
     }
-    int written = needs_checkpoint ? journal_checkpoint(group->volume->journal) : 0;
-    if (written != 0)
-        volume_fail(group->volume, written, "cloning a file");
+    int written = needs_checkpoint ? put_nodes_in_place(group->volume) : 0;
     return result != 0 ? result : written;
 }
 
@@ -391,9 +459,61 @@ static void tidy_sources(const struct group *group)
     }
 }
 
+static int clone_at_one_moment(struct group *group)
+{
+    int result = prepare_all(group);
+    if (result == 0)
+        result = lock_all(group);
+    if (result != 0)
+        return result;
+    result = check_pairs(group);
+    if (result == 0)
+        result = ask_for_net_change(group);
+    if (result == 0)
+        result = stop_all(group);
+    if (result == 0)
+        result = clone_all(group);
+    inode_locks_release(&group->locks);
+    tidy_sources(group);
+    return result;
+}
+
+// 0, -ERESTART or an error.
+static int empty_some(struct volume *volume, uint64_t number)
+{
+    struct copy_slice slice;
+    struct inode inode;
+    LOCK_SET(set);
+    int result = live_inode_acquire(&inode, &set, volume, number, LOCK_EXCLUSIVE);
+    if (result != 0)
+        return result;
+    struct open_inode *open = open_inode_find(volume, number);
+    open_inode_drain(open);
+    result = open_inode_is_shut_out(open, &inode) ? -EBUSY : open_inode_flush(open, &inode);
+    inode.slice = copy_slice_init(&slice, volume, NULL);
+    if (result == 0)
+        result = file_blocks_remove(&inode, 0, EXTENT_FILE_BLOCKS);
+    live_inode_release(&inode, &set);
+    return result;
+}
+
+// Without the sources' locks, so that their guests do not wait for it.
+static int empty_targets(const struct group *group)
+{
+    for (size_t i = 0; i < group->begun_count;) {
+        if (request_is_cut_short(group->volume->scheduler))
+            return -EINTR;
+        int result = empty_some(group->volume, group->pairs[i].to);
+        if (result != 0 && result != -ERESTART)
+            return result;
+        i += result == 0;
+        coroutine_pause(group->volume->scheduler);
+    }
+    return 0;
+}
+
 int operation_clone_group(struct volume *volume, const struct clone_pair *pairs, size_t count)
 {
-    struct group group = {.volume = volume, .pairs = pairs, .count = count};
     if (SABOTAGE(clone_one_by_one) && count > 1) {
         int first = operation_clone_group(volume, pairs, 1);
         environment_sleep(volume->environment, 10000000); // as between two requests
@@ -402,21 +522,16 @@ int operation_clone_group(struct volume *volume, const struct clone_pair *pairs,
     int result = transaction_check_writable(volume);
     if (result == 0)
         result = enable_clones(volume);
-    if (result == 0)
-        result = prepare_all(&group);
-    if (result == 0)
-        result = lock_all(&group);
-    if (result != 0)
-        return result;
-    result = check_pairs(&group);
-    if (result == 0)
-        result = ask_for_net_change(&group);
-    if (result == 0)
-        result = stop_all(&group);
-    if (result == 0)
-        result = clone_all(&group);
-    inode_locks_release(&group.locks);
-    tidy_sources(&group);
+    for (unsigned attempt = 1; result == 0; attempt++) {
+        struct group group = {.volume = volume,
+                              .pairs = pairs,
+                              .count = count,
+                              .gives_way = attempt < ATTEMPTS_MAX && !SABOTAGE(long_clone_whole)};
+        result = clone_at_one_moment(&group);
+        if (result != -ERESTART)
+            break;
+        result = empty_targets(&group);
+    }
     return result;
 }
 
@@ -453,7 +568,7 @@ static int fit_range(struct cloning *c, struct range *range)
     return result == -ENXIO ? 0 : result;
 }
 
-static int clone_fitted(struct cloning *c, const struct range *range)
+static int clone_fitted(struct cloning *c, struct range *range)
 {
     uint64_t end = range->to_offset + range->length;
     uint64_t block_count = (range->length + BLOCK_BYTES - 1) / BLOCK_BYTES;
@@ -465,6 +580,7 @@ static int clone_fitted(struct cloning *c, const struct range *range)
         .to_block = range->to_offset / BLOCK_BYTES,
         .block_count = block_count,
         .size = end,
+        .slice = c->slice,
     };
     int result = 0;
     if (inode_size(&c->to) < range->to_offset)
@@ -473,9 +589,43 @@ static int clone_fitted(struct cloning *c, const struct range *range)
         result = file_blocks_remove(&c->to, clone.to_block, block_count); // never written
     if (result == 0)
         result = file_clone_blocks(&clone);
+    if (result == -ERESTART) {
+        range->length = clone.block_count * BLOCK_BYTES;
+        return 0;
+    }
     if (result == 0 && end > inode_size(&c->to))
         result = file_size_set(&c->to, c->to_open, end);
     return result;
+}
+
+static bool is_whole_file(const struct range *range, uint64_t size)
+{
+    return range->from_offset == 0 && range->to_offset == 0 && range->length >= size;
+}
+
+// The map has the size, and file_size_set the times.
+static int share_whole_file(struct cloning *c)
+{
+    int result = file_blocks_remove(&c->to, 0, EXTENT_FILE_BLOCKS); // never written
+    if (result == 0)
+        result = map_clone(&c->from, &c->to, false);
+    c->shares_map = result == 0;
+    return result != 0 ? result : file_size_set(&c->to, c->to_open, inode_size(&c->from));
+}
+
+static int prepare_if_whole_file(struct volume *volume, uint64_t from, const struct range *range)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    if (!is_whole_file(range, 0))
+        return 0;
+    int result = live_inode_acquire(&inode, &set, volume, from, LOCK_SHARED);
+    if (result != 0)
+        return result;
+    bool is_whole = is_whole_file(range, open_inode_size(open_inode_find(volume, from), &inode));
+    live_inode_release(&inode, &set);
+    result = is_whole ? operation_prepare_clone(volume, from) : 0;
+    return result == -ENOSPC || result == -EDQUOT ? 0 : result; // the map is copied
 }
 
 static int clone_range_loaded(struct cloning *c, struct range *range)
@@ -497,14 +647,20 @@ static int clone_range_loaded(struct cloning *c, struct range *range)
         result = fit_range(c, range);
     if (result != 0 || range->length == 0)
         return result;
-    return clone_fitted(c, range);
+    bool may_share = is_whole_file(range, inode_size(&c->from)) && inode_size(&c->to) == 0 &&
+                     map_clone_is_possible(c->from_open, &c->from, &c->to);
+    return may_share ? share_whole_file(c) : clone_fitted(c, range);
 }
 
 static int clone_range(struct volume *volume, uint64_t from, uint64_t to, struct range *range)
 {
-    struct cloning c = {.is_loaded = false};
     struct inode_locks locks;
-    int result = operation_call_pages_in(volume, from);
+    struct copy_slice slice;
+    struct cloning c = {
+        .slice = SABOTAGE(long_range_whole) ? NULL : copy_slice_init(&slice, volume, &locks)};
+    int result = prepare_if_whole_file(volume, from, range);
+    if (result == 0)
+        result = operation_call_pages_in(volume, from);
     if (result == 0)
         result = inode_locks_acquire(&locks, volume, (uint64_t[]){from, to}, 2);
     if (result != 0)
@@ -513,8 +669,10 @@ static int clone_range(struct volume *volume, uint64_t from, uint64_t to, struct
     if (result == 0)
         result = clone_range_loaded(&c, range);
     unload(&c);
+    inode_locks_drop(&locks, from);
+    int written = c.shares_map ? put_nodes_in_place(volume) : 0;
     inode_locks_release(&locks);
-    return result;
+    return result != 0 ? result : written;
 }
 
 ssize_t operation_clone_range(struct volume *volume, struct open_file *from, uint64_t from_offset,
@@ -524,7 +682,8 @@ ssize_t operation_clone_range(struct volume *volume, struct open_file *from, uin
     uint64_t from_number = from->inode->number, to_number = to->inode->number;
     if (from_number == to_number || (from_offset | to_offset) % BLOCK_BYTES != 0)
         return 0;
-    int result = transaction_check_writable(volume);
+    int result =
+        request_is_cut_short(volume->scheduler) ? -EINTR : transaction_check_writable(volume);
     if (result == 0)
         result = enable_clones(volume);
     if (result == 0)

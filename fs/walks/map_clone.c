@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/walks/map_clone.h"
 
+#include <errno.h>
 #include <sys/param.h>
 
 #include "base/sabotage.h"
+#include "fs/files/file_blocks.h"
 #include "fs/files/intent_flag.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/spare_blocks.h"
+#include "fs/lanes/receipt_table.h"
 #include "fs/structures/extent_map.h"
+#include "fs/structures/map_reserve.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 #include "fs/tree/tree_extract.h"
@@ -21,23 +26,65 @@ enum {
     SMALL_TREE_BLOCKS_MAX = 5,
     LARGE_FILE_BLOCKS_MIN = 1 << 18,
     COUNTED_AT_ONCE = 1000, // extents
+    RESERVED_AT_ONCE = 16,  // runs
+    RESERVE_SHARE = 4,      // of the free space, at most
 };
 
 // --- preparing -----------------------------------------------------------------------------------
 
-static bool is_large(const struct inode *inode)
+bool map_clone_is_large(const struct inode *inode)
 {
     uint64_t blocks_min = inode->volume->options.shares_small_maps ? 1 : LARGE_FILE_BLOCKS_MIN;
     return inode_block_count(inode) >= blocks_min ||
            tree_block_count_max(&inode->tree) > SMALL_TREE_BLOCKS_MAX;
 }
 
-// The writes of a node that is away have no reserve for copies of nodes (rule 94).
-bool map_clone_needs_preparing(const struct open_inode *open, const struct inode *inode)
+// A node that is away may return with a full table of write-intent records, each of which can need
+// copies of shared nodes (rule 94). `*end` is the place behind the reserve.
+static int find_missing_reserve(const struct open_inode *open, struct inode *inode,
+                                uint64_t *missing, uint64_t *end)
 {
-    if (inode_has_map_tree(inode))
-        return map_tree_counted_end(inode) < EXTENT_FILE_BLOCKS;
-    return inode_is_regular(inode) && is_large(inode) && !intent_flag_is_foreign(open, inode);
+    uint64_t needed, count = 0;
+    *missing = 0;
+    if (!intent_flag_is_foreign(open, inode) || SABOTAGE(long_map_unreserved))
+        return 0;
+    int result = map_reserve_count_need(inode, RECEIPTS_MAX,
+                                        SPARE_BLOCKS_ITEMS_OF_A_RECORD * RECEIPTS_MAX, &needed);
+    if (result == 0)
+        result = map_reserve_find(inode, &count, end);
+    *missing = needed - MIN(needed, count);
+    return result;
+}
+
+// An error is left for grow_reserve to meet.
+static bool lacks_reserve(const struct open_inode *open, struct inode *inode)
+{
+    uint64_t missing, end;
+    return find_missing_reserve(open, inode, &missing, &end) != 0 || missing > 0;
+}
+
+// Only the file's next writer frees these blocks, so a volume that is nearly full keeps them.
+static int grow_reserve(const struct open_inode *open, struct inode *inode)
+{
+    uint64_t missing, end = 0, allocated;
+    int result = find_missing_reserve(open, inode, &missing, &end);
+    if (result == 0)
+        result = allocator_check_room(inode->volume, RESERVE_SHARE * missing);
+    for (unsigned i = 0; result == 0 && missing > 0 && i < RESERVED_AT_ONCE; i++) {
+        allocated = 0;
+        result = file_blocks_allocate(inode, end, missing, &allocated);
+        missing -= allocated;
+        end += allocated;
+    }
+    return result;
+}
+
+bool map_clone_needs_preparing(const struct open_inode *open, struct inode *inode)
+{
+    if (!inode_has_map_tree(inode))
+        return inode_is_regular(inode) && map_clone_is_large(inode);
+    return map_tree_counted_end(inode) < EXTENT_FILE_BLOCKS ||
+           (tree_level(&inode->map) > 0 && lacks_reserve(open, inode));
 }
 
 static int change_to_map_tree(struct transaction *t, void *inode)
@@ -101,17 +148,20 @@ static int count_some(struct inode *inode)
 
 int map_clone_prepare_some(struct open_inode *open, struct inode *inode)
 {
-    return inode_has_map_tree(inode) ? count_some(inode) : create(open, inode);
+    if (!inode_has_map_tree(inode))
+        return create(open, inode);
+    return map_tree_counted_end(inode) < EXTENT_FILE_BLOCKS ? count_some(inode)
+                                                            : grow_reserve(open, inode);
 }
 
 // --- sharing -------------------------------------------------------------------------------------
 
 // A truncation leaves the shared leaves in which the file has only holes.
-bool map_clone_is_possible(const struct open_inode *from_open, const struct inode *from,
+bool map_clone_is_possible(const struct open_inode *from_open, struct inode *from,
                            const struct inode *to)
 {
     return map_tree_counted_end(from) == EXTENT_FILE_BLOCKS && tree_level(&from->map) > 0 &&
-           tree_is_empty(&to->map) && !intent_flag_is_foreign(from_open, from);
+           tree_is_empty(&to->map) && !lacks_reserve(from_open, from);
 }
 
 struct sharing {
@@ -119,10 +169,19 @@ struct sharing {
     uint64_t node; // the root's child
 };
 
-static bool take_first(void *context, const struct map_node *node)
+static bool take_first(void *address, const struct map_node *node)
 {
-    ((struct sharing *)context)->node = node->address;
+    *(uint64_t *)address = node->address;
     return false;
+}
+
+int map_clone_find_node(struct inode *from, uint64_t *node)
+{
+    *node = 0;
+    int result = map_tree_visit(from, 0, take_first, node);
+    if (*node != 0)
+        volume_has_data_range(from->volume, *node, 1); // learns of a new group
+    return result;
 }
 
 static int change_roots(struct transaction *t, void *context)
@@ -142,10 +201,9 @@ int map_clone(struct inode *from, struct inode *to, bool is_allowed)
 {
     struct sharing sharing = {.from = from, .to = to};
     struct transaction t;
-    int result = map_tree_visit(from, 0, take_first, &sharing);
+    int result = map_clone_find_node(from, &sharing.node);
     if (result != 0)
         return result;
-    volume_has_data_range(from->volume, sharing.node, 1); // learns of a new group
     transaction_init(&t, to->volume, to->number);
     transaction_add_credits(&t, 2);
     transaction_add_space_changes(&t, 1);

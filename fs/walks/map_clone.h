@@ -4,19 +4,24 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct inode;
 struct open_inode;
 
-// Whether the file is large enough for a map tree, and has none that can be shared yet. `open` may
-// be NULL, here and below.
-bool map_clone_needs_preparing(const struct open_inode *open, const struct inode *inode);
-// One short step of that, on a volume that allows it. Waits.
+// Whether copying its map would take longer than sharing it.
+bool map_clone_is_large(const struct inode *inode);
+// Whether the file is large, and has no map tree that can be shared yet. One whose writer is away
+// also needs a map reserve for that (rule 94). `open` may be NULL, here and below. Waits.
+bool map_clone_needs_preparing(const struct open_inode *open, struct inode *inode);
+// One short step of that, on a volume that allows it. 0; -ENOSPC and other errors. Waits.
 int map_clone_prepare_some(struct open_inode *open, struct inode *inode);
 
-// Whether `to`, which has no extents, can share the map of `from`.
-bool map_clone_is_possible(const struct open_inode *from_open, const struct inode *from,
+// Whether `to`, which has no extents, can share the map of `from`. Waits.
+bool map_clone_is_possible(const struct open_inode *from_open, struct inode *from,
                            const struct inode *to);
+// The node whose count that raises; 0 if there is none. 0 or an error. Waits.
+int map_clone_find_node(struct inode *from, uint64_t *node);
 // `to` gets the map and the size of `from`, in one transaction. Both are drained and flushed. `to`
 // must stay locked until a checkpoint has followed (rule 91). 0; -ENOSPC; -EDQUOT unless
 // `is_allowed`. Waits.

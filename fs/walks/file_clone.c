@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/data/file_clone.h"
+#include "fs/walks/file_clone.h"
 
 #include <errno.h>
 #include <sys/param.h>
@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
+#include "fs/maps/work_slice.h"
 #include "fs/structures/extent_map.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
@@ -148,7 +149,18 @@ static int run_step(const struct file_clone *clone, uint64_t *at, unsigned count
     return result;
 }
 
-int file_clone_blocks(const struct file_clone *clone)
+static int pause_copy(const struct file_clone *clone)
+{
+    struct volume *volume = clone->to->volume;
+    if (clone->slice == NULL) {
+        coroutine_pause(volume->scheduler);
+        return 0;
+    }
+    coroutine_enter_background(volume->scheduler); // a guest gets the locks at once
+    return work_slice_step(clone->slice, volume, true);
+}
+
+int file_clone_blocks(struct file_clone *clone)
 {
     unsigned count_max = RUNS_MAX;
     uint64_t at = clone->from_block, end = at + clone->block_count;
@@ -160,7 +172,10 @@ int file_clone_blocks(const struct file_clone *clone)
             count_max /= 2;
             result = run_step(clone, &at, count_max);
         }
-        coroutine_pause(clone->to->volume->scheduler);
+        if (result == 0 && at < end)
+            result = pause_copy(clone);
     }
+    if (result == -ERESTART)
+        clone->block_count = at - clone->from_block;
     return result;
 }

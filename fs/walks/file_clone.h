@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 struct inode;
+struct work_slice;
 
 struct file_clone {
     struct inode *from, *to;       // two
@@ -14,10 +15,11 @@ struct file_clone {
     uint64_t block_count;          // of `from`, holes included
     uint64_t size;                 // of `to` in the end: it grows with what it has
     bool is_allowed;               // quotas have been asked, and do not refuse it
+    struct work_slice *slice;      // may be NULL
 };
 
 // LOCK_INODE of both is held EXCLUSIVE; both have everything in their maps, and their lanes are
 // drained (rule 3). `to` maps nothing in its range. What `from` has not written stays a hole. What
 // is shared was durable before `to` shows it. 0; -ENOSPC, -EDQUOT and other errors with a part of
-// it done. Waits.
-int file_clone_blocks(const struct file_clone *clone);
+// it done. -ERESTART: the slice has ended, and `block_count` is what was done. Waits.
+int file_clone_blocks(struct file_clone *clone);

@@ -447,6 +447,31 @@ tests/unit/test_background_work_SOURCES   := tests/unit/fs/operations/test_backg
 tests/unit/test_background_work_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_background_work_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_stalled_host
+tests/unit/test_stalled_host_SOURCES   := tests/unit/fs/operations/test_stalled_host.c \
+                                          tests/sim/node/handoff_world.c $(OPERATION_WORLD)
+tests/unit/test_stalled_host_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_stalled_host_LDLIBS    := -lcmocka -lz
+
+UNIT_TESTS += tests/unit/test_long_requests
+tests/unit/test_long_requests_SOURCES   := tests/unit/fs/operations/test_long_requests.c \
+                                           tests/sim/node/handoff_world.c $(OPERATION_WORLD)
+tests/unit/test_long_requests_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_long_requests_LDLIBS    := -lcmocka -lz
+
+# The same three as sabotage programs (tests/sim/mutation/unit_hunt.h).
+define UNIT_HUNT
+TEST_PROGRAMS += tests/sabotage-$(1)
+tests/sabotage-$(1)_SOURCES   := $$(tests/unit/$(2)_SOURCES) tests/sim/mutation/sabotage_hunt.c tests/sim/mutation/sabotage_switch.c
+tests/sabotage-$(1)_LIBRARIES := $$(OPERATION_LIBRARIES)
+tests/sabotage-$(1)_LDLIBS    := -lcmocka -lz
+endef
+ifneq ($(SABOTAGE),)
+$(eval $(call UNIT_HUNT,background,test_background_work))
+$(eval $(call UNIT_HUNT,stall,test_stalled_host))
+$(eval $(call UNIT_HUNT,long,test_long_requests))
+endif
+
 UNIT_TESTS += tests/unit/test_create_ahead
 tests/unit/test_create_ahead_SOURCES   := tests/unit/fs/operations/test_create_ahead.c tests/unit/fs/silent_masters.c \
                                           $(OPERATION_WORLD)

@@ -17,6 +17,7 @@
 #include "fs/files/live_inode.h"
 #include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
+#include "tests/sim/mutation/unit_hunt.h"
 #include "tests/sim/node/handoff_world.h"
 #include "tests/sim/node/ring2_fsck.h"
 
@@ -419,7 +420,7 @@ static void test_discarded_blocks_come_back_after_a_power_cut(void **state)
     scheduler_free(scheduler);
 }
 
-int main(void)
+static int run_unit_tests(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_deletion_gives_way_to_a_freeze),
@@ -431,4 +432,9 @@ int main(void)
         cmocka_unit_test(test_discarded_blocks_come_back_after_a_power_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
+}
+
+int main(int argc, char **argv)
+{
+    return unit_hunt_main("background work", "slice_", argc, argv);
 }

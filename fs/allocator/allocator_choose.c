@@ -465,7 +465,7 @@ static int choose_within(struct allocator_reservation *space, unsigned level)
 // The second level outlasts a healthy node that is busy, or keeps the lock for a while (rule 66).
 static int choose(struct allocator_reservation *space)
 {
-    int result = choose_within(space, SABOTAGE(stall_search_waits) ? 0 : LOCK_PATIENCE_BRIEF);
+    int result = choose_within(space, SABOTAGE(late_search_waits) ? 0 : LOCK_PATIENCE_BRIEF);
     if (result == -EAGAIN && space->patience != NULL)
         return -EINPROGRESS;
     if (result == -EAGAIN)

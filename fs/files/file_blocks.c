@@ -279,7 +279,7 @@ static int run_discard(struct remover *remover, const struct transaction *planne
 {
     struct allocator_patience patience = {.level = remover->has_met_late ? 0 : LOCK_PATIENCE_BRIEF};
     struct transaction t = *planned;
-    allocator_set_impatient(&t.space, SABOTAGE(stall_discard_waits) ? NULL : &patience);
+    allocator_set_impatient(&t.space, SABOTAGE(late_discard_waits) ? NULL : &patience);
     int result = transaction_run(&t, change, step);
     if (result != -EINPROGRESS)
         return result;

@@ -405,7 +405,7 @@ static int run_slice(struct volume *volume, struct job *job)
     int result = live_inode_acquire(&inode, &set, volume, job->number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
-    inode.patience = SABOTAGE(stall_worker_waits) ? NULL : &patience;
+    inode.patience = SABOTAGE(late_worker_waits) ? NULL : &patience;
     result = work_locked(job, &inode, &set, &slot);
     live_inode_release(&inode, &set);
     if (result == -EAGAIN) {

@@ -39,7 +39,7 @@ static bool is_unlimited(const struct quota_ledger *ledger, int index)
     quota_entry_read(ledger, index, &entry);
     return entry.block_share == QUOTA_SHARE_ENDLESS &&
            (entry.inode_share == QUOTA_SHARE_ENDLESS || entry.inode_share == 0) &&
-           !SABOTAGE(stall_share_returned);
+           !SABOTAGE(late_share_returned);
 }
 
 // This node's entries that nobody has used since `until_ns`, as long as nobody asks for the ledger.

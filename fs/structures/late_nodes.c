@@ -16,7 +16,7 @@ int late_nodes_free(struct late_nodes *late, struct allocator_reservation *space
 {
     struct volume *volume = late->inode->volume;
     if (late->phase == LATE_NODES_AWAITED || allocator_holds_group_of(space, block) ||
-        !geometry_is_data_range(&volume->geometry, block, 1) || SABOTAGE(stall_node_waits))
+        !geometry_is_data_range(&volume->geometry, block, 1) || SABOTAGE(late_node_waits))
         return allocator_free_node(space, handle, block);
     if (late->phase == LATE_NODES_FREED) {
         late->patience.level = LOCK_PATIENCE_BRIEF;

@@ -338,5 +338,5 @@ static int run_unit_tests(void)
 
 int main(int argc, char **argv)
 {
-    return unit_hunt_main("a stalled host", "stall_", argc, argv);
+    return unit_hunt_main("a stalled host", "late_", argc, argv);
 }

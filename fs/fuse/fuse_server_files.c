@@ -8,6 +8,7 @@
 #include <linux/fuse.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/error.h"
@@ -442,7 +443,8 @@ static void handle_copy(fuse_req_t fuse, fuse_ino_t from, off_t from_offset,
     request->in.copy.from = fuse_handle_of(fuse, from_info);
     request->in.copy.from_offset = (uint64_t)from_offset;
     request->in.copy.offset = (uint64_t)offset;
-    request->in.copy.length = length;
+    // The reply has 32 bits, and older kernels ask for more all the same.
+    request->in.copy.length = MIN(length, UINT32_MAX / BLOCK_BYTES * BLOCK_BYTES);
     fuse_request_forward(request);
 }
 

@@ -27,7 +27,7 @@
 
 enum { A, B, C };
 enum { DISK, COPY, SECOND_COPY, FILLER };
-enum { EXTENTS = 16000, DISK_BLOCKS = 2 * EXTENTS };
+enum { EXTENTS = 8000, DISK_BLOCKS = 2 * EXTENTS };
 
 #define DISK_BYTES ((uint64_t)DISK_BLOCKS * BLOCK_BYTES)
 

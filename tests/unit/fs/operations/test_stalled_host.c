@@ -16,6 +16,7 @@
 #include "base/block/block_device.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "fs/files/past_blocks.h"
 #include "fs/lanes/receipt_table.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
@@ -42,6 +43,7 @@ struct trial {
     void (*prepare)(struct trial *t); // makes the disk
     void (*request)(struct trial *t, unsigned number);
     unsigned request_count;
+    unsigned work_step; // of paying debts, before which the stall begins; 0: there are none
     struct open_file *disk;
     struct receipts *receipts;
     uint8_t *block;
@@ -225,6 +227,32 @@ static void start_guest(struct trial *t)
     handoff_sleep(t->w, 3000 * HANDOFF_MS);
 }
 
+static void begin_stall(struct trial *t)
+{
+    coroutine_start(t->w->world.scheduler, "stall", stall, t);
+    while (!t->is_stalled)
+        handoff_sleep(t->w, HANDOFF_MS);
+}
+
+// The work has fetched the groups for its next step, and waits for a request of the guest.
+static void stall_in_background_work(struct trial *t)
+{
+    uint64_t number = handoff_stat(t->w, A, DISK);
+    struct cluster_lock *lock = cluster_lock_get(volume_of(t, A)->locks, lock_name_inode(number));
+    clear(t, FALLOC_FL_PUNCH_HOLE, EXTENTS, EXTENTS);
+    CHECK(operation_sync_file(volume_of(t, A), t->disk, true) == 0);
+    past_blocks_start(volume_of(t, A), number);
+    for (unsigned step = 0; step < t->work_step; step++) {
+        if (step > 0)
+            cluster_lock_release(lock, LOCK_EXCLUSIVE);
+        CHECK(cluster_lock_acquire(lock, LOCK_EXCLUSIVE, 0) == 0);
+        handoff_sleep(t->w, 50 * HANDOFF_MS);
+    }
+    begin_stall(t);
+    cluster_lock_release(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+}
+
 static void run_requests(struct trial *t)
 {
     for (unsigned number = 1; number <= t->request_count && t->is_stalled; number++) {
@@ -241,9 +269,10 @@ static void run_trial(void *argument)
     struct trial *t = argument;
     uint64_t empty_free_count = free_count(t);
     start_guest(t);
-    coroutine_start(t->w->world.scheduler, "stall", stall, t);
-    while (!t->is_stalled)
-        handoff_sleep(t->w, HANDOFF_MS);
+    if (t->work_step > 0)
+        stall_in_background_work(t);
+    else
+        begin_stall(t);
     run_requests(t);
     handoff_sleep(t->w, (STALL_MS + 10000) * HANDOFF_MS);
     CHECK(ring2_count_orphans(&t->w->nodes[A]) == 0 && t->w->nodes[A].orphan_count == 0);
@@ -293,6 +322,14 @@ static void test_clone_does_not_wait_for_its_template(void **state)
     try_stalls(make_small_clone, write_and_flush, 40);
 }
 
+static void test_background_work_waits_without_the_disk(void **state)
+{
+    (void)state;
+    struct trial t = {.prepare = make_large_clone, .request = write_and_flush, .request_count = 8};
+    for (t.work_step = 1; t.work_step <= 24; t.work_step += 3)
+        assert_in_range(measure(t), 0, WAIT_MS_MAX);
+}
+
 static void test_discards_are_deferred(void **state)
 {
     (void)state;
@@ -328,6 +365,7 @@ static int run_unit_tests(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_writes_use_another_group),
         cmocka_unit_test(test_clone_does_not_wait_for_its_template),
+        cmocka_unit_test(test_background_work_waits_without_the_disk),
         cmocka_unit_test(test_discards_are_deferred),
         cmocka_unit_test(test_zeroing_does_not_wait_for_counts),
         cmocka_unit_test(test_idle_guest_keeps_an_unlimited_quota),

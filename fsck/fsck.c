@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "base/cleanup.h"
 #include "base/cli/cli.h"
 #include "base/error.h"
@@ -50,10 +50,7 @@ static int open_device(const struct fsck_options *options, struct block_device *
 
 static uint64_t io_max_ns(const struct block_device *device)
 {
-    struct device_timeouts timeouts;
-    TEXT(layers, 512);
-    device_timeouts_read(block_device_file_descriptor(device), &timeouts, &layers);
-    return timeouts.try_ms * 1000000;
+    return device_stack_read(block_device_file_descriptor(device)).timeouts.try_ms * 1000000;
 }
 
 // Before a repair it is a reason to think twice; afterwards other programs would still act on it.

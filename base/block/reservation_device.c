@@ -12,11 +12,12 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "base/block/device_multipath.h"
+#include "base/block/device_mapper.h"
+#include "base/block/device_stack.h"
 #include "base/block/reservation_path.h"
+#include "base/block/sysfs.h"
 
 // A path is named by its device number.
 enum { PATH_SELF = 0, LINE_BYTES = 160, ISCSI_NAME_BYTES = 224 };
@@ -33,27 +34,24 @@ static dev_t number_of(int descriptor)
     return fstat(descriptor, &found) == 0 && S_ISBLK(found.st_mode) ? found.st_rdev : 0;
 }
 
-static void sysfs_path(dev_t device, const char *name, char path[PATH_MAX])
-{
-    snprintf(path, PATH_MAX, "/sys/dev/block/%u:%u/%s", major(device), minor(device), name);
-}
-
 static bool read_attribute(dev_t device, const char *name, char line[LINE_BYTES])
 {
-    char path[PATH_MAX];
-    sysfs_path(device, name, path);
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return false;
-    bool is_read = fgets(line, LINE_BYTES, file) != NULL;
-    fclose(file);
-    return is_read;
+    char directory[PATH_MAX];
+    sysfs_block_directory(directory, "/sys", device);
+    return sysfs_read(directory, name, line, LINE_BYTES);
 }
 
-static bool is_multipath(dev_t device)
+static void sysfs_path(dev_t device, const char *name, char path[PATH_MAX])
 {
-    char uuid[LINE_BYTES];
-    return read_attribute(device, "dm/uuid", uuid) && strncmp(uuid, "mpath-", 6) == 0;
+    char directory[PATH_MAX];
+    sysfs_block_directory(directory, "/sys", device);
+    sysfs_join(path, directory, name);
+}
+
+// The disk or multipath map that takes the keys; 0 if there is none.
+static dev_t lun_of(void *context, bool *is_multipath)
+{
+    return device_stack_find_lun(number_of(descriptor_of(context)), is_multipath);
 }
 
 // --- paths ---------------------------------------------------------------------------------------
@@ -62,8 +60,8 @@ static bool is_multipath(dev_t device)
 static bool is_usable(dev_t path)
 {
     char state[LINE_BYTES];
-    return !read_attribute(path, "device/state", state) || strcmp(state, "running\n") == 0 ||
-           strcmp(state, "live\n") == 0;
+    return !read_attribute(path, "device/state", state) || strcmp(state, "running") == 0 ||
+           strcmp(state, "live") == 0;
 }
 
 static unsigned long writes_in_flight(dev_t path)
@@ -75,11 +73,10 @@ static unsigned long writes_in_flight(dev_t path)
 
 static dev_t slave_number(dev_t map, const char *slave)
 {
-    char name[NAME_MAX + 16], line[LINE_BYTES];
-    unsigned high, low;
-    snprintf(name, sizeof(name), "slaves/%s/dev", slave);
-    bool is_read = read_attribute(map, name, line) && sscanf(line, "%u:%u", &high, &low) == 2;
-    return is_read ? makedev(high, low) : 0;
+    char slaves[PATH_MAX], directory[PATH_MAX];
+    sysfs_path(map, "slaves", slaves);
+    sysfs_join(directory, slaves, slave);
+    return sysfs_read_device(directory);
 }
 
 // The path with the fewest writes in flight comes first. It is the least likely to have gone
@@ -88,9 +85,13 @@ static int list_paths(void *context, uint64_t paths[RESERVATION_PATHS_MAX])
 {
     char directory[PATH_MAX];
     unsigned long loads[RESERVATION_PATHS_MAX];
-    dev_t map = number_of(descriptor_of(context));
-    paths[0] = PATH_SELF;
-    if (!is_multipath(map))
+    bool is_multipath;
+    dev_t own = number_of(descriptor_of(context)), map = lun_of(context, &is_multipath);
+    // The kernel would pass a command from a partition or a logical volume on to the whole disk.
+    if (own != 0 && map == 0)
+        return -EOPNOTSUPP;
+    paths[0] = map == own ? PATH_SELF : map;
+    if (!is_multipath)
         return 1;
     sysfs_path(map, "slaves", directory);
     DIR *slaves = opendir(directory);
@@ -116,7 +117,7 @@ static int list_paths(void *context, uint64_t paths[RESERVATION_PATHS_MAX])
 }
 
 // A descriptor or a negative errno. The number of a path that was deleted may be another LUN's by
-// now, so the path must still belong to the map once it is open.
+// now, so the path must still belong to the device once it is open.
 static int open_path(void *context, dev_t path)
 {
     char link[PATH_MAX], target[PATH_MAX], node[PATH_MAX + 8];
@@ -130,8 +131,9 @@ static int open_path(void *context, dev_t path)
     int descriptor = open(node, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (descriptor < 0) // a container may be given the map without its paths
         return errno == ENXIO || errno == ENODEV ? -ENOLINK : -EACCES;
-    if (number_of(descriptor) == path &&
-        slave_number(number_of(descriptor_of(context)), name) == path)
+    bool is_multipath;
+    dev_t lun = lun_of(context, &is_multipath);
+    if (number_of(descriptor) == path && (is_multipath ? slave_number(lun, name) : lun) == path)
         return descriptor;
     close(descriptor);
     return -ENOLINK;
@@ -226,9 +228,9 @@ static bool has_name_of(void *context, uint64_t path, uint64_t key)
 // held back.
 static int set_path_idle(void *context, uint64_t path, bool is_idle)
 {
-    if (path == PATH_SELF)
-        return 0;
-    return device_multipath_set_failed(number_of(descriptor_of(context)), path, is_idle);
+    bool is_multipath;
+    dev_t lun = lun_of(context, &is_multipath);
+    return is_multipath ? device_multipath_set_failed(lun, path, is_idle) : 0;
 }
 
 struct reservation_commands reservation_device_commands(int descriptor)
@@ -256,37 +258,4 @@ int reservation_device_erase(int path, uint64_t key)
 {
     struct open_path on = path_open(reservation_device_commands(path).context, PATH_SELF);
     return on.protocol->erase != NULL ? on.protocol->erase(path, key) : -EOPNOTSUPP;
-}
-
-// --- what it stands for ------------------------------------------------------------------------
-
-static bool is_partition(const char *directory)
-{
-    char path[128];
-    snprintf(path, sizeof(path), "%s/partition", directory);
-    return access(path, F_OK) == 0;
-}
-
-// Of device-mapper only multipath is the LUN itself.
-static bool is_part_of_others(const char *directory)
-{
-    char path[128], uuid[160] = "";
-    snprintf(path, sizeof(path), "%s/dm/uuid", directory);
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return false;
-    bool is_read = fgets(uuid, sizeof(uuid), file) != NULL;
-    fclose(file);
-    return !is_read || strncmp(uuid, "mpath-", 6) != 0;
-}
-
-bool reservation_device_is_lun(int descriptor)
-{
-    struct stat found;
-    char directory[64];
-    if (fstat(descriptor, &found) != 0 || !S_ISBLK(found.st_mode))
-        return false;
-    snprintf(directory, sizeof(directory), "/sys/dev/block/%u:%u", major(found.st_rdev),
-             minor(found.st_rdev));
-    return !is_partition(directory) && !is_part_of_others(directory);
 }

@@ -1,16 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The reservation commands of a block device: a SCSI disk, an NVMe namespace, or a multipath map of
-// either.
+// either. Those of a dm-crypt map go to the LUN below it. A device that is not all of a LUN
+// (device_stack.h) answers -EOPNOTSUPP.
 #pragma once
 
 #include <stdbool.h>
 
 #include "base/block/reservation.h"
-
-// Whether the descriptor's device is a LUN as a whole, whose reservation is nobody else's business:
-// a disk or a multipath device, and no partition, logical volume or file. Whether it has
-// reservations shows when one is asked for.
-bool reservation_device_is_lun(int descriptor);
 
 // The commands of a device that is open for as long as they are used. They need CAP_SYS_ADMIN and
 // CAP_SYS_RAWIO. Each waits for the LUN.

@@ -7,7 +7,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "base/error.h"
 #include "base/runtime/environment_tool.h"
 #include "fs/client/tool.h"
@@ -41,15 +41,13 @@ static int take_claim(const char *path, const struct tool_change *change,
                       const struct geometry *geometry, struct claim *claim)
 {
     bool was_told = false;
-    struct device_timeouts timeouts;
-    TEXT(text, 1024);
-    device_timeouts_read(block_device_file_descriptor(change->device), &timeouts, &text);
+    struct device_stack stack = device_stack_read(block_device_file_descriptor(change->device));
     struct claim_config config = {
         .device = change->device,
         .geometry = geometry,
         .clock = claim_clock_system(),
         .purpose = CLAIM_TOOL,
-        .io_max_ns = timeouts.try_ms * 1000000,
+        .io_max_ns = stack.timeouts.try_ms * 1000000,
     };
     uint64_t random[2] = {environment_random_u64(change->environment),
                           environment_random_u64(change->environment)};
@@ -63,7 +61,7 @@ static int take_claim(const char *path, const struct tool_change *change,
         return 0;
     if (result != -ERROR_CLAIM_HELD)
         return refuse(path, result);
-    text_init(&text, text_bytes, sizeof(text_bytes));
+    TEXT(text, 1024);
     claim_users_to_text(&users, &text);
     return tool_fail(TOOL_EXIT_FAILURE, "%s is in use by %s", path, text.bytes);
 }

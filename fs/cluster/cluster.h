@@ -133,6 +133,7 @@ struct cluster_status {
     bool is_running;
     uint64_t
         fence_ms; // by this node's settings, the others may need so long to fence a silent node
+    uint64_t lease_fence_ms;          // the part of that which a fence by lease takes
     char means[CLUSTER_MEANS_BYTES];  // by which nodes are fenced: "reservation, command"
     char warnings[CLUSTER_WHY_BYTES]; // why fencing is weaker than it could be, lines
     uint32_t node_count;

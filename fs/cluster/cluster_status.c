@@ -130,10 +130,8 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     }
     const struct membership_view *view = membership_view_get(cluster->membership);
     *status = (struct cluster_status){.epoch = view->epoch, .is_running = cluster->runs};
-    const struct lease_config *lease = &cluster->config.lease;
-    status->fence_ms = (membership_grace_ns(cluster->membership) + lease->lease_ns +
-                        lease->drift_ns + lease->io_max_ns) /
-                       1000000;
+    status->lease_fence_ms = lease_silence_ns(&cluster->config.lease) / 1000000;
+    status->fence_ms = membership_grace_ns(cluster->membership) / 1000000 + status->lease_fence_ms;
     add_members(cluster, status, view);
     add_dead(cluster, status, view);
     add_awaited(cluster, status);

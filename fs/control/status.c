@@ -203,6 +203,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
         json_add_number(result, "lease_left_ms", lease > now ? (lease - now) / 1000000 : 0);
     json_add_flag(result, "has_volatile_cache", volume->device->has_volatile_cache);
     json_add_flag(result, "is_copy", source->is_copy);
+    status_stack_add_all(result, source);
     add_counters(source, result);
     add_lock_counters(source, result);
     add_unrestored_files(source, result);
@@ -281,7 +282,10 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
     json_add_flag(result, "running", status.is_running);
     json_add_text(result, "fenced_by", status.means);
     json_add_number(result, "fence_ms", status.fence_ms);
+    json_add_number(result, "lease_fence_ms", status.lease_fence_ms);
     json_object_object_add(result, "warnings", lines_of(status.warnings));
+    if (source->cluster != NULL)
+        status_stack_add_warnings(result, source);
     add_needs_fsck(source, result);
     add_lost_data(source, result);
     json_object_object_add(result, "nodes", nodes);

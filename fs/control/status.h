@@ -17,6 +17,7 @@
 
 struct cluster;
 struct file_jobs;
+struct device_stack;
 struct dlm_service;
 struct event_history;
 struct exports;
@@ -35,10 +36,11 @@ struct volume;
 struct status_source {
     struct volume *volume;
     const char *device, *directory;
-    const struct guard_luns *luns; // behind `device`
-    bool is_copy;                  // fs/daemon/worker_stamps.h
-    const struct lun_map *lun_map; // all of them, with their meters
-    struct mount_options options;  // as of the last remount
+    const struct device_stack *stack; // of `device`
+    const struct guard_luns *luns;    // behind `device`
+    bool is_copy;                     // fs/daemon/worker_stamps.h
+    const struct lun_map *lun_map;    // all of them, with their meters
+    struct mount_options options;     // as of the last remount
     struct log_daemon *log;
     struct event_history *events;
     struct fuse_state *mount_state; // keeps a remount for the next worker; may be NULL

@@ -3,6 +3,8 @@
 
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/control/status.h"
+#include "fs/guard/guard_luns.h"
 
 const char *status_keep_sentence(struct json_object *result, const char *sentence)
 {
@@ -68,4 +70,77 @@ void status_devices_add(struct json_object *result, const struct geometry *geome
         json_add_flag(entry, "leaves", i > 0 && i == geometry->moving_lun);
     }
     json_object_object_add(result, "devices", list);
+}
+
+// --- storage stacks ------------------------------------------------------------------------------
+
+void status_stack_add(struct json_object *stacks, const char *device,
+                      const struct device_stack *stack)
+{
+    static const char *const sharings[] = {
+        [STACK_SHARED] = "shared", [STACK_UNKNOWN] = "unknown", [STACK_UNSHARED] = "unshared"};
+    static const char *const flushes[] = {[STACK_FLUSHES_NEEDLESS] = "needless",
+                                          [STACK_FLUSHES_PASS] = "passed",
+                                          [STACK_FLUSHES_DROPPED] = "dropped"};
+    struct json_object *row = json_object_new_object();
+    json_add_text(row, "device", device);
+    json_add_text(row, "layers", stack->layers);
+    json_add_text(row, "sharing", sharings[stack->sharing]);
+    if (stack->sharing != STACK_SHARED)
+        json_add_text(row, "layer", stack->culprit);
+    if (stack->lun != 0)
+        json_add_text(row, "key_device", stack->lun_name);
+    if (stack->timeouts.is_bounded)
+        json_add_number(row, "io_max_ms", stack->timeouts.io_max_ms);
+    json_add_flag(row, "discards", stack->passes_discards);
+    json_add_text(row, "flushes", flushes[stack->flushes]);
+    json_object_array_add(stacks, row);
+}
+
+static uint32_t lun_count(const struct status_source *source)
+{
+    if (source->stack == NULL)
+        return 0;
+    return 1 + (source->luns != NULL ? atomic_load(&source->luns->count) : 0);
+}
+
+// NULL for an indirect LUN, which has no device.
+static const struct device_stack *stack_of(const struct status_source *source, uint32_t number,
+                                           const char **device)
+{
+    *device = number == 0 ? source->device : source->luns->luns[number - 1].path;
+    if (**device == '\0')
+        return NULL;
+    return number == 0 ? source->stack : &source->luns->luns[number - 1].stack;
+}
+
+void status_stack_add_all(struct json_object *result, const struct status_source *source)
+{
+    struct json_object *stacks = json_add_array(result, "stacks");
+    for (uint32_t i = 0; i < lun_count(source); i++) {
+        const char *device;
+        const struct device_stack *stack = stack_of(source, i, &device);
+        if (stack != NULL)
+            status_stack_add(stacks, device, stack);
+    }
+}
+
+void status_stack_add_warnings(struct json_object *result, const struct status_source *source)
+{
+    struct json_object *warnings = json_object_object_get(result, "warnings");
+    for (uint32_t i = 0; i < lun_count(source); i++) {
+        const char *device;
+        const struct device_stack *stack = stack_of(source, i, &device);
+        TEXT(line, PATH_MAX + 512);
+        text_add(&line, "%s: ", device);
+        if (stack != NULL && device_stack_is_unshared(stack, &line))
+            json_add_text(result, "unshared_stack", line.bytes);
+        else if (stack != NULL && stack->lun == 0 &&
+                 source->options.reservations == RESERVATIONS_ON)
+            text_add(&line, "fencing by reservation is off despite reservations=on, because this "
+                            "is not a whole LUN: move its data to one");
+        else
+            continue;
+        json_object_array_add(warnings, json_object_new_string(line.bytes));
+    }
 }

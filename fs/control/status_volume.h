@@ -6,7 +6,9 @@
 
 #include "fs/format/format.h"
 
+struct device_stack;
 struct json_object;
+struct status_source;
 
 // uuid, label, format_id, size_bytes, slot_count ...
 void status_volume_add(struct json_object *result, const struct geometry *geometry);
@@ -19,3 +21,13 @@ void status_devices_add(struct json_object *result, const struct geometry *geome
                         const char *const *paths);
 // "enabled", "disabled", or "automatic": the first clone of a large file enables them.
 const char *status_shared_maps(const struct geometry *geometry);
+
+// --- the storage stacks of its LUNs (base/block/device_stack.h) ----------------------------------
+
+// Appends an element to the array "stacks".
+void status_stack_add(struct json_object *stacks, const char *device,
+                      const struct device_stack *stack);
+// "stacks", for each LUN as it was when the daemon opened it.
+void status_stack_add_all(struct json_object *result, const struct status_source *source);
+// For a member of a cluster: "unshared_stack", and what the stacks add to the array "warnings".
+void status_stack_add_warnings(struct json_object *result, const struct status_source *source);

@@ -22,7 +22,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/cli/cli.h"
 #include "base/cli/value.h"
@@ -55,9 +54,7 @@ struct invocation {
     char *device, *directory; // absolute
     dev_t device_number;      // by which a renamed device is found; 0: it is a file
     struct geometry geometry;
-    struct device_timeouts timeouts;
-    char layers[300]; // of the device: where its timeouts come from
-    bool is_lun;
+    struct device_stack stack;
     int handover; // of -R, from the supervisor that executed this program; else -1
     struct supervisor_handover inherited;
     struct log_daemon *log;
@@ -191,11 +188,10 @@ static int check(struct invocation *invocation)
     return MOUNT_EXIT_OK;
 }
 
-// How long others must wait for our last writes, and we for theirs (rule 10). Asking a multipath
-// device takes rights that the worker does not have.
-static bool measure_device(struct invocation *invocation, struct text *why)
+// Asking device-mapper takes rights that the worker does not have. A volume that is mounted
+// continues on any stack, because its VMs would stop otherwise (rule 143).
+static bool measure_device(struct invocation *invocation, bool is_mounted, struct text *why)
 {
-    struct text layers;
     int is_read_only = 0;
     TEXT(warning, 512);
     CLEANUP_CLOSE int descriptor = open(invocation->device, O_RDONLY | O_CLOEXEC);
@@ -207,21 +203,20 @@ static bool measure_device(struct invocation *invocation, struct text *why)
                       "make it writable, or mount with -o ro,norecovery");
     if (why->length > 0)
         return false;
-    text_init(&layers, invocation->layers, sizeof(invocation->layers));
-    device_timeouts_read(descriptor, &invocation->timeouts, &layers);
-    invocation->is_lun = reservation_device_is_lun(descriptor);
-    if (!invocation->is_lun && invocation->options.reservations == RESERVATIONS_ON)
-        text_add(why, "reservations=on needs a whole LUN: a file, partition or logical volume "
-                      "cannot be reserved");
-    else if (fence_outlook_warns(descriptor, &invocation->options, &warning))
-        fail(0, "%s (%s): warning: %s", invocation->device, invocation->layers, warning.bytes);
-    return why->length == 0;
+    const struct device_stack *stack = &invocation->stack;
+    invocation->stack = device_stack_read(descriptor);
+    if (!is_mounted && fence_outlook_refuses(stack, &invocation->options, why))
+        return false;
+    if (fence_outlook_warns(descriptor, stack, &invocation->options, &warning))
+        fail(0, "%s (%s; %s): warning: %s", invocation->device, stack->layers, stack->limits,
+             warning.bytes);
+    return true;
 }
 
 static int measure(struct invocation *invocation)
 {
-    TEXT(why, 256);
-    return measure_device(invocation, &why)
+    TEXT(why, 512);
+    return measure_device(invocation, false, &why)
                ? MOUNT_EXIT_OK
                : fail(MOUNT_EXIT_FAILURE, "%s: %s", invocation->device, why.bytes);
 }
@@ -382,9 +377,7 @@ static int guard_incarnation(const struct invocation *invocation,
     bool is_alone = invocation->options.is_local || invocation->options.no_recovery;
     struct guard_device device = {
         .path = invocation->device,
-        .timeouts = invocation->timeouts,
-        .layers = invocation->layers,
-        .is_lun = invocation->is_lun,
+        .stack = invocation->stack,
         .format_id = invocation->inherited.format_id,
         .uuid = invocation->inherited.volume_id,
     };
@@ -413,7 +406,7 @@ static bool check_again(struct invocation *invocation, struct text *why)
                  0 ||
              memcmp(found->uuid, invocation->inherited.volume_id, sizeof(found->uuid)) != 0)
         text_add(why, "the device now holds a different volume");
-    return why->length == 0 && measure_device(invocation, why);
+    return why->length == 0 && measure_device(invocation, true, why);
 }
 
 // Until guard_run, SIGTERM ends this process, which may be waiting for the device.

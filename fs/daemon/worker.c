@@ -85,7 +85,6 @@ struct worker {
     struct io_retry retry;
     struct geometry geometry;
     struct lease_config lease;
-    bool allows_lease;
     struct volume *volume;
     struct cluster *cluster;   // one of these three
     struct solo *solo;         //
@@ -148,17 +147,18 @@ static void set_lease(struct worker *worker)
     worker->lease =
         lease_config_of((uint64_t)options->lease_ms * 1000000, timeouts.io_max_ms * 1000000);
     worker->lease.beat_ns = (uint64_t)options->beat_ms * 1000000;
-    worker->allows_lease = timeouts.is_bounded || options->allow_unbounded;
-    worker->lease.is_unbounded = !worker->allows_lease;
+    worker->lease.is_unbounded = !worker->luns.allows_lease;
     worker->lease.stall_timeout_ns = (uint64_t)options->stall_timeout_ms * 1000000;
-    log_notice(
-        &worker->log.log,
-        "%s: %s, %s cache; heartbeat %u ms, lease %u ms, drift %llu ms, I/O at most %llu ms (%s)",
-        worker->context->device->path, worker->context->device->layers,
-        worker->device->has_volatile_cache ? "volatile" : "no volatile", options->beat_ms,
-        options->lease_ms, (unsigned long long)worker->lease.drift_ns / 1000000,
-        (unsigned long long)timeouts.io_max_ms, timeouts.is_bounded ? "bounded" : "not bounded");
-    if (timeouts.io_max_ms > options->lease_ms && worker->allows_lease)
+    log_notice(&worker->log.log,
+               "%s: %s: %s, %s cache; heartbeat %u ms, lease %u ms, drift %llu ms, I/O at most "
+               "%llu ms (%s)",
+               worker->context->device->path, worker->context->device->stack.layers,
+               worker->context->device->stack.limits,
+               worker->device->has_volatile_cache ? "volatile" : "no volatile", options->beat_ms,
+               options->lease_ms, (unsigned long long)worker->lease.drift_ns / 1000000,
+               (unsigned long long)timeouts.io_max_ms,
+               timeouts.is_bounded ? "bounded" : "not bounded");
+    if (timeouts.io_max_ms > options->lease_ms && worker->luns.allows_lease)
         log_notice(&worker->log.log, "%s: a fence by lease would wait %llu s for this node's I/O",
                    worker->context->device->path, (unsigned long long)timeouts.io_max_ms / 1000);
 }
@@ -394,7 +394,7 @@ static int join_cluster(struct worker *worker)
                                  ? 0
                                  : (uint64_t)MOUNT_NETWORK_GRACE_MS_TWO_NODE * 1000000,
         .has_fence_command = worker->context->options->fence[0] != '\0',
-        .allows_lease = worker->allows_lease,
+        .allows_lease = worker->luns.allows_lease,
         .reservations =
             worker->luns.are_luns ? worker->context->options->reservations : RESERVATIONS_OFF,
         .is_multipath = worker->luns.timeouts.is_multipath,
@@ -628,6 +628,7 @@ static void start_control(struct worker *worker)
     worker->status = (struct status_source){
         .volume = worker->volume,
         .device = worker->context->device->path,
+        .stack = &worker->context->device->stack,
         .luns = &worker->context->page->luns,
         .lun_map = block_device_aio_luns(worker->device),
         .is_copy = worker_stamps_is_copy(worker->luns.stamps),

@@ -19,6 +19,8 @@
 #include "fs/daemon/write_barrier.h"
 #include "fs/format/format_change.h"
 #include "fs/guard/guard.h"
+#include "fs/probe/fence_outlook.h"
+#include "fs/protocol/supervisor_link.h"
 
 enum { STAMPS_POLL_NS = 1000000 };
 
@@ -68,11 +70,26 @@ static int find_and_open(void *argument)
 
 // --- whether it may join ---------------------------------------------------------------------
 
+// A volume that is mounted continues on the LUNs that it has (rule 143).
+static int check_stack(const struct worker_luns *luns, const struct candidate *candidate,
+                       struct text *why)
+{
+    const struct worker_context *context = luns->context;
+    const struct device_stack *stack = &candidate->found.stack;
+    bool is_rejoin = context->supervision != NULL && context->supervision->is_mounted;
+    TEXT(reason, 512);
+    if ((is_rejoin && !luns->has_joined) ||
+        !fence_outlook_refuses(stack, context->options, &reason))
+        return 0;
+    text_add(why, "%s: %s", candidate->found.path, reason.bytes);
+    return -EINVAL;
+}
+
 // Others wait for so long before they take over what this node had (rule 10).
 static int check_timeouts(struct worker_luns *luns, const struct candidate *candidate,
                           struct text *why)
 {
-    const struct device_timeouts *its = &candidate->found.timeouts;
+    const struct device_timeouts *its = &candidate->found.stack.timeouts;
     struct device_timeouts *all = &luns->timeouts;
     bool is_slower = (all->is_bounded && !its->is_bounded) ||
                      (its->is_bounded && its->io_max_ms > all->io_max_ms);
@@ -112,7 +129,10 @@ static int lock_and_reserve(struct worker_luns *luns, const struct candidate *ca
 static int take(struct worker_luns *luns, const struct candidate *candidate,
                 const struct geometry *geometry, uint32_t number, bool is_new, struct text *why)
 {
-    int result = check_timeouts(luns, candidate, why);
+    const struct device_stack *stack = &candidate->found.stack;
+    int result = check_stack(luns, candidate, why);
+    if (result == 0)
+        result = check_timeouts(luns, candidate, why);
     if (result == 0)
         result = lock_and_reserve(luns, candidate, number, is_new, why);
     if (result != 0)
@@ -127,17 +147,21 @@ static int take(struct worker_luns *luns, const struct candidate *candidate,
                  candidate->found.path);
     if (result != 0 && luns->cluster != NULL)
         cluster_lun_leaves(luns->cluster, number);
-    luns->are_luns = luns->are_luns && candidate->found.is_lun;
+    luns->are_luns = luns->are_luns && stack->lun != 0;
+    luns->allows_lease =
+        luns->allows_lease && fence_outlook_allows_lease(stack, luns->context->options);
     return result;
 }
 
 // --- the way of fs/admin/volume_luns.h ------------------------------------------------------
 
-static void publish(struct worker_luns *luns, uint32_t number, uint64_t id, const char *path)
+static void publish(struct worker_luns *luns, uint32_t number, uint64_t id, const char *path,
+                    const struct device_stack *stack)
 {
     struct guard_luns *page = &luns->context->page->luns;
     struct guard_lun *lun = &page->luns[number - 1];
     lun->id = id;
+    lun->stack = *stack;
     text_copy(lun->path, sizeof(lun->path), path);
     atomic_store(&page->count, number);
 }
@@ -155,7 +179,7 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
         text_add(why, "%s",
                  candidate->found.why[0] != '\0' ? candidate->found.why : error_text(result));
     } else {
-        publish(luns, number, candidate->id, candidate->found.path);
+        publish(luns, number, candidate->id, candidate->found.path, &candidate->found.stack);
         result = take(luns, candidate, geometry, number, is_new, why);
     }
     if (result != 0) {
@@ -177,7 +201,7 @@ static void add_indirect(struct lun_access *access, const struct geometry *geome
     const struct geometry_lun *lun = &geometry->further_luns[number - 1];
     uint64_t count;
     geometry_lun_range(geometry, number - 1, &count);
-    publish(luns, number, lun->id, "");
+    publish(luns, number, lun->id, "", &(struct device_stack){});
     block_device_luns_add_indirect(
         block_device_aio_parts(luns->device), luns->device, lun->start_block * BLOCK_BYTES,
         (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES, count * BLOCK_BYTES);
@@ -235,8 +259,10 @@ void worker_luns_init(struct worker_luns *luns)
                                        .add_indirect = add_indirect,
                                        .set_table = set_table,
                                        .device = luns->device};
-    luns->timeouts = luns->context->device->timeouts;
-    luns->are_luns = luns->context->device->is_lun;
+    const struct device_stack *stack = &luns->context->device->stack;
+    luns->timeouts = stack->timeouts;
+    luns->allows_lease = fence_outlook_allows_lease(stack, luns->context->options);
+    luns->are_luns = stack->lun != 0;
 }
 
 void worker_luns_joined(struct worker_luns *luns, struct cluster *cluster, struct solo *solo)

@@ -6,7 +6,7 @@
 // On the core's thread; what may block is done by a thread of its own.
 #pragma once
 
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "fs/admin/volume_luns.h"
 
 struct block_device;
@@ -27,9 +27,10 @@ struct worker_luns {
     // Once the mount has joined, one of them, or none.
     struct cluster *cluster;
     struct solo *solo;
-    // Of all LUNs that were there when the mount joined: how long an I/O may take, and whether each
-    // is a LUN as a whole.
+    // Of all LUNs that were there when the mount joined: how long an I/O may take, whether an
+    // expired lease proves anything, and whether each is a LUN as a whole.
     struct device_timeouts timeouts;
+    bool allows_lease;
     bool are_luns;
     bool has_joined;
 };

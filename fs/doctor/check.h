@@ -38,6 +38,10 @@ void check_remedy(const char *format, ...) __attribute__((format(printf, 1, 2)))
 // Reports that the check was skipped for lack of privileges.
 void check_denied(void);
 
+struct device_stack;
+// Reads the stack of a volume's LUN. False if it has no device, or after reporting a skipped check.
+bool check_read_stack(const char *device, struct device_stack *stack);
+
 // Each table ends with an empty entry.
 extern const struct check daemon_checks[];
 extern const struct check paths_checks[];

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the volume's LUNs are there, and survive the loss of a path.
+#include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/block/device_stack.h"
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "fs/doctor/check.h"
@@ -165,8 +169,66 @@ static void check_reservation_key(const struct host_facts *host, const struct vo
     lun_paths_visit(volume, report_reservation_key);
 }
 
+bool check_read_stack(const char *device, struct device_stack *stack)
+{
+    if (device[0] == '\0')
+        return false;
+    // Only root can read the tables of device-mapper.
+    if (geteuid() != 0) {
+        check_denied();
+        return false;
+    }
+    CLEANUP_CLOSE int descriptor = open(device, O_PATH | O_CLOEXEC);
+    if (descriptor < 0) {
+        check_finding(CHECK_SKIPPED, "cannot open %s: %s", device, strerror(errno));
+        return false;
+    }
+    *stack = device_stack_read(descriptor);
+    return true;
+}
+
+static void report_stack(const char *device, const struct device_stack *stack, bool is_clustered)
+{
+    if (is_clustered && stack->sharing == STACK_UNSHARED) {
+        check_finding(CHECK_ERROR,
+                      "%s: %s keeps state on one host, so hosts that share it can corrupt the "
+                      "volume, and the next mount will be refused",
+                      device, stack->culprit);
+        check_remedy("Move the data to a volume on a shared LUN. Until then, use it on one host "
+                     "only, with the mount option local.");
+    } else if (is_clustered && stack->sharing == STACK_UNKNOWN) {
+        check_finding(CHECK_WARNING,
+                      "%s: %s is an unknown layer, so it is not proven that all hosts see the "
+                      "same data",
+                      device, stack->culprit);
+        check_remedy("Use a whole LUN or a multipath map, or make sure that this layer keeps "
+                     "nothing on one host.");
+    }
+    if (stack->flushes == STACK_FLUSHES_DROPPED) {
+        check_finding(CHECK_ERROR,
+                      "%s: a layer drops flushes although a device below it has a volatile cache "
+                      "(%s), so a power loss can corrupt the volume",
+                      device, stack->layers);
+        check_remedy("Compare queue/write_cache of these devices in /sys/class/block, and reload "
+                     "the map that says write through.");
+    }
+}
+
+static void check_stack(const struct host_facts *host, const struct volume_facts *volume)
+{
+    (void)host;
+    for (unsigned i = 0; i < volume_facts_device_count(volume); i++) {
+        const char *device = volume_facts_device(volume, i);
+        struct device_stack stack;
+        if (check_read_stack(device, &stack))
+            report_stack(device, &stack, volume_facts_is_clustered(volume));
+    }
+}
+
 const struct check paths_checks[] = {
     {"paths.device", "The device of an unmounted volume can be read", FOR_VOLUME, check_device},
+    {"paths.stack", "Hosts can share each layer above the LUNs, and flushes pass it",
+     FOR_VOLUME | NEEDS_DEVICE, check_stack},
     {"paths.single", "Each SAN LUN has more than one path", FOR_VOLUME | NEEDS_DEVICE,
      check_single},
     {"paths.failed", "All paths work", FOR_VOLUME | NEEDS_DEVICE, check_failed},

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the timeouts of the storage stack and of corosync fit those of the mount.
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 
-#include "base/block/device_timeouts.h"
-#include "base/cleanup.h"
+#include "base/block/device_stack.h"
 #include "base/json.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/lun_paths.h"
-#include "fs/probe/fence_outlook.h"
+#include "fs/protocol/reply_states.h"
 
 enum { GUEST_TIMEOUT_S = 30 }; // of a SCSI disk in a Linux guest
 
@@ -61,57 +58,52 @@ static void check_nvme(const struct host_facts *host, const struct volume_facts 
     lun_paths_visit(volume, report_controller_loss);
 }
 
-// False if the LUN's timeouts do not matter for fencing, or if the check was skipped.
-static bool read_timeouts(const struct volume_facts *volume, struct device_timeouts *timeouts,
-                          struct text *layers)
+// The stack of the LUN whose I/O may take longest. False if that does not matter for fencing, or if
+// the check was skipped.
+static bool read_slowest(const struct volume_facts *volume, struct device_stack *slowest)
 {
-    const char *device = json_text(volume->answers, "device");
     if (volume_facts_fences_by(volume, "reservation") || volume_facts_fences_by(volume, "command"))
         return false;
-    // Only root can read a multipath table, and one that cannot be read counts as queueing.
-    if (geteuid() != 0) {
-        check_denied();
-        return false;
+    *slowest = (struct device_stack){.timeouts.is_bounded = true};
+    for (unsigned i = 0; i < volume_facts_device_count(volume); i++) {
+        struct device_stack stack;
+        if (!check_read_stack(volume_facts_device(volume, i), &stack))
+            continue;
+        if (slowest->timeouts.is_bounded &&
+            (!stack.timeouts.is_bounded || stack.timeouts.io_max_ms > slowest->timeouts.io_max_ms))
+            *slowest = stack;
     }
-    CLEANUP_CLOSE int descriptor = open(device, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (descriptor < 0) {
-        check_finding(CHECK_SKIPPED, "cannot open %s: %s", device, strerror(errno));
-        return false;
-    }
-    device_timeouts_read(descriptor, timeouts, layers);
-    return true;
+    return slowest->timeouts.io_max_ms > 0;
 }
 
 static void check_queueing(const struct host_facts *host, const struct volume_facts *volume)
 {
-    struct device_timeouts timeouts;
-    TEXT(layers, 1024);
+    struct device_stack stack;
     (void)host;
-    if (!read_timeouts(volume, &timeouts, &layers) || timeouts.is_bounded ||
+    if (!read_slowest(volume, &stack) || stack.timeouts.is_bounded ||
         !volume_facts_fences_by(volume, "lease"))
         return;
     check_finding(CHECK_WARNING,
                   "this host is fenced by lease, but its I/O has no time limit (%s): a late write "
                   "can corrupt the volume",
-                  layers.bytes);
+                  stack.limits);
     check_remedy("Use a whole LUN with persistent reservations, or mount with fence=COMMAND, and "
                  "remove lease-unsafe.");
 }
 
 static void check_lease(const struct host_facts *host, const struct volume_facts *volume)
 {
-    struct device_timeouts timeouts;
-    TEXT(layers, 1024);
+    struct device_stack stack;
     (void)host;
-    if (!read_timeouts(volume, &timeouts, &layers) || !timeouts.is_bounded)
+    if (!read_slowest(volume, &stack) || !stack.timeouts.is_bounded)
         return;
-    unsigned long long seconds = (volume->options.lease_ms + timeouts.io_max_ms) / 1000;
+    unsigned long long seconds = (volume->options.lease_ms + stack.timeouts.io_max_ms) / 1000;
     if (seconds <= FENCE_BY_LEASE_S_MAX)
         return;
     check_finding(CHECK_WARNING,
                   "if this host fails, its files stay locked for %llu s: the lease and the time "
                   "limit of its I/O (%s)",
-                  seconds, layers.bytes);
+                  seconds, stack.limits);
     check_remedy("Use a whole LUN with persistent reservations, or mount with fence=COMMAND.");
 }
 

@@ -34,6 +34,20 @@ struct json_object *volume_facts_answer(const struct volume_facts *volume, const
     return json_object_object_get(volume->answers, name);
 }
 
+unsigned volume_facts_device_count(const struct volume_facts *volume)
+{
+    unsigned count = json_count(volume_facts_answer(volume, "device-list"), "devices");
+    return count > 0 ? count : 1;
+}
+
+const char *volume_facts_device(const struct volume_facts *volume, unsigned index)
+{
+    struct json_object *list = volume_facts_answer(volume, "device-list");
+    return json_text(json_count(list, "devices") > 0 ? json_element(list, "devices", index)
+                                                     : volume->answers,
+                     "device");
+}
+
 bool volume_facts_is_clustered(const struct volume_facts *volume)
 {
     return !volume->options.is_local && !volume->options.no_recovery;

@@ -46,6 +46,10 @@ void host_facts_deinit(struct host_facts *host);
 const char *volume_facts_name(const struct volume_facts *volume);
 // A member of `answers`, or NULL.
 struct json_object *volume_facts_answer(const struct volume_facts *volume, const char *name);
+// The paths of its LUNs: all of them if it is mounted, else the first. One that has no device is
+// "".
+unsigned volume_facts_device_count(const struct volume_facts *volume);
+const char *volume_facts_device(const struct volume_facts *volume, unsigned index);
 // Whether it is mounted, or would be, as a member of a cluster.
 bool volume_facts_is_clustered(const struct volume_facts *volume);
 // Whether the daemon names this method among those it fences by: reservation, command or lease.

@@ -7,13 +7,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/block/device_stack.h"
 #include "base/cleanup.h"
-#include "base/json.h"
 #include "base/memory.h"
 #include "fs/doctor/facts.h"
 #include "fs/doctor/host_file.h"
-
-enum { DEPTH_MAX = 8 };
 
 struct walk {
     const struct volume_facts *volume;
@@ -136,47 +134,16 @@ void lun_paths_read(const char *name, struct lun_paths *lun)
     globfree(&slaves);
 }
 
-static void visit_lun(struct walk *walk, const char *name, const glob_t *map_paths)
+static void visit_lun(void *context, const char *name)
 {
+    struct walk *walk = context;
     CLEANUP_FREE struct lun_paths *lun = memory_new(sizeof(*lun));
-    read_lun(name, map_paths, lun);
+    lun_paths_read(name, lun);
     if (!lun->is_map && lun->paths[0].transport == TRANSPORT_OTHER)
         return;
     walk->count++;
     if (walk->visit != NULL)
         walk->visit(walk->volume, lun);
-}
-
-static void descend(struct walk *walk, const char *name, int depth)
-{
-    char directory[PATH_MAX], value[HOST_ATTRIBUTE_BYTES];
-    glob_t slaves = {0};
-    if (depth > DEPTH_MAX || !resolve(name, ".", directory))
-        return;
-    if (host_file_attribute(directory, "partition", value)) {
-        if (resolve(name, "..", directory))
-            descend(walk, last_component(directory), depth + 1);
-        return;
-    }
-    size_t count = list(directory, "slaves/*", &slaves);
-    if (host_file_attribute(directory, "dm/uuid", value) && strncmp(value, "mpath-", 6) == 0) {
-        visit_lun(walk, name, &slaves);
-    } else if (count == 0) {
-        visit_lun(walk, name, NULL);
-    } else {
-        for (size_t i = 0; i < count; i++)
-            descend(walk, last_component(slaves.gl_pathv[i]), depth + 1);
-    }
-    globfree(&slaves);
-}
-
-static void visit_device(struct walk *walk, const char *device)
-{
-    struct stat status;
-    char name[LUN_NAME_BYTES];
-    if (stat(device, &status) == 0 && S_ISBLK(status.st_mode) &&
-        lun_stack_name(status.st_rdev, name))
-        descend(walk, name, 0);
 }
 
 // The status of a multipath target has "MAJOR:MINOR F" for each path that is not used. That
@@ -198,10 +165,10 @@ bool lun_path_works(const struct lun_path *path, const char *map_status)
 unsigned lun_paths_visit(const struct volume_facts *volume, lun_paths_visitor *visit)
 {
     struct walk walk = {volume, visit, 0};
-    struct json_object *devices = volume_facts_answer(volume, "device-list");
-    if (json_count(devices, "devices") == 0)
-        visit_device(&walk, json_text(volume->answers, "device"));
-    for (unsigned i = 0; i < json_count(devices, "devices"); i++)
-        visit_device(&walk, json_text(json_element(devices, "devices", i), "device"));
+    for (unsigned i = 0; i < volume_facts_device_count(volume); i++) {
+        struct stat status;
+        if (stat(volume_facts_device(volume, i), &status) == 0 && S_ISBLK(status.st_mode))
+            device_stack_visit_luns(status.st_rdev, visit_lun, &walk);
+    }
     return walk.count;
 }

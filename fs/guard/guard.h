@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "base/block/lun_map.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/guard/sandbox.h"
@@ -42,9 +42,7 @@ struct guard_page {
 // What somebody who may ask the device for anything found out before the worker was there.
 struct guard_device {
     const char *path; // of the LUN
-    struct device_timeouts timeouts;
-    const char *layers;       // of device_timeouts_read
-    bool is_lun;              // reservation_device_is_lun
+    struct device_stack stack;
     const uint8_t *format_id; // of the volume that begins there
     const uint8_t *uuid;
 };

@@ -344,7 +344,7 @@ static uint32_t measure_luns(struct helper *helper)
     helper->measure_ms = at_ms + MEASURE_MS;
     pid_t child = helper->measurer == 0 ? fork_apart(helper) : -1;
     if (child == 0) {
-        guard_luns_measure(config->luns, status.st_rdev, config->options->allow_unbounded);
+        guard_luns_measure(config->luns, status.st_rdev, config->options);
         _exit(0);
     }
     if (child > 0)

@@ -11,13 +11,12 @@
 #include <unistd.h>
 
 #include "base/block/block_device_file.h"
-#include "base/block/device_multipath.h"
-#include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "fs/cluster/fencing/lease.h"
 #include "fs/guard/guard.h"
+#include "fs/probe/fence_outlook.h"
 #include "fs/probe/lun_find.h"
 
 enum { FIND_MS = 30000 };
@@ -44,10 +43,8 @@ int guard_lun_find(int socket, uint64_t lun_id, struct guard_lun_found *found)
 
 static void find(const char *first, const struct lun_label *label, struct guard_lun_found *found)
 {
-    struct text why, layers;
-    char ignored[300];
+    struct text why;
     text_init(&why, found->why, sizeof(found->why));
-    text_init(&layers, ignored, sizeof(ignored));
     if (lun_find(first, label, found->path, &why) != 0) {
         found->result = -ERROR_LUN_MISSING;
         return;
@@ -58,8 +55,7 @@ static void find(const char *first, const struct lun_label *label, struct guard_
         found->result = -ERROR_LUN_MISSING;
         return;
     }
-    device_timeouts_read(descriptor, &found->timeouts, &layers);
-    found->is_lun = reservation_device_is_lun(descriptor);
+    found->stack = device_stack_read(descriptor);
 }
 
 bool guard_lun_hear(int socket, uint64_t *lun_id)
@@ -111,39 +107,39 @@ int guard_lun_open(const struct guard_luns *luns, uint32_t number, const uint8_t
     return result == -1 ? -errno : result;
 }
 
-static uint32_t bound_of(dev_t device, bool allows_unbounded)
+// A layer can be inserted below a mounted volume, as by lvconvert or pvmove.
+static uint32_t bound_of(dev_t device, const struct mount_options *options)
 {
-    struct device_timeouts timeouts;
-    TEXT(layers, 300);
-    device_timeouts_read_in("/sys", device, device_multipath_queues, &timeouts, &layers);
-    if (timeouts.is_bounded)
-        return (uint32_t)timeouts.io_max_ms;
-    return allows_unbounded ? 0 : HEARTBEAT_IO_UNBOUNDED;
+    struct device_stack stack = device_stack_read_number(device);
+    if (!fence_outlook_allows_lease(&stack, options))
+        return HEARTBEAT_IO_UNBOUNDED;
+    return stack.timeouts.is_bounded ? (uint32_t)stack.timeouts.io_max_ms : 0;
 }
 
-static uint32_t longest_bound(const struct guard_luns *luns, dev_t first, bool allows_unbounded)
+static uint32_t longest_bound(const struct guard_luns *luns, dev_t first,
+                              const struct mount_options *options)
 {
-    uint32_t longest = bound_of(first, allows_unbounded);
+    uint32_t longest = bound_of(first, options);
     for (uint32_t i = 0; i < count_of(luns); i++) {
         char path[PATH_MAX];
         struct stat status;
         snprintf(path, sizeof(path), "%.*s", PATH_MAX - 1, luns->luns[i].path);
         bool is_device = stat(path, &status) == 0 && S_ISBLK(status.st_mode);
-        uint32_t bound = is_device ? bound_of(status.st_rdev, allows_unbounded) : 0;
+        uint32_t bound = is_device ? bound_of(status.st_rdev, options) : 0;
         longest = bound > longest ? bound : longest;
     }
     return longest;
 }
 
 // A path that is just being removed has no readable timeouts, so a rise must be seen twice.
-void guard_luns_measure(struct guard_luns *luns, dev_t first, bool allows_unbounded)
+void guard_luns_measure(struct guard_luns *luns, dev_t first, const struct mount_options *options)
 {
     uint32_t known = atomic_load(&luns->io_max_ms);
-    uint32_t bound = longest_bound(luns, first, allows_unbounded);
+    uint32_t bound = longest_bound(luns, first, options);
     if (bound <= known)
         return;
     sleep(1);
-    uint32_t again = longest_bound(luns, first, allows_unbounded);
+    uint32_t again = longest_bound(luns, first, options);
     if (again > known)
         atomic_store(&luns->io_max_ms, again < bound ? again : bound);
 }

@@ -2,7 +2,7 @@
 // The LUNs of a mounted volume behind its first one, as far as guard and helper have to know. The
 // helper finds them for the worker: it may ask multipath devices how long an I/O can take.
 //
-//     worker ── id ─► helper ─ fork ─► looks at all devices ── path, timeouts ─► worker
+//     worker ── id ─► helper ─ fork ─► looks at all devices ── path, stack ─► worker
 //     worker ── what it has open, on the guard's page ─► guard: locks    helper: reservations
 #pragma once
 
@@ -11,12 +11,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "fs/format/format.h"
+
+struct mount_options;
 
 struct guard_lun {
     uint64_t id;
-    char path[PATH_MAX]; // "": it is indirect, and what stands on it stands on the others
+    char path[PATH_MAX];       // "": it is indirect, and what stands on it stands on the others
+    struct device_stack stack; // as it was when the LUN was opened
 };
 
 // The worker writes it, before it uses the LUN.
@@ -30,8 +33,7 @@ struct guard_luns {
 struct guard_lun_found {
     uint64_t id; // that was asked for
     int result;  // 0, -ERROR_LUN_MISSING
-    bool is_lun; // reservation_device_is_lun
-    struct device_timeouts timeouts;
+    struct device_stack stack;
     char path[PATH_MAX];
     char why[512]; // of an error
 };
@@ -51,7 +53,7 @@ int guard_lun_answer(int socket, const char *first, const uint8_t format_id[16],
 int guard_lun_open(const struct guard_luns *luns, uint32_t number, const uint8_t format_id[16]);
 
 // In a child of the helper: raises luns->io_max_ms if paths or timeouts have changed (rule 77).
-void guard_luns_measure(struct guard_luns *luns, dev_t first, bool allows_unbounded);
+void guard_luns_measure(struct guard_luns *luns, dev_t first, const struct mount_options *options);
 
 // In the guard, after the worker's end: 0 if its last I/O to all of these LUNs has ended; -errno.
 int guard_luns_lock(const struct guard_luns *luns, uint32_t slot);

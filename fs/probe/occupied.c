@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/block/block_device_file.h"
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "base/error.h"
 #include "fs/format/format_find.h"
 #include "fs/probe/lun_find.h"
@@ -42,10 +42,7 @@ static void describe_volume(const struct geometry *g, struct text *why)
 
 static uint64_t io_max_ns(const struct block_device *device)
 {
-    struct device_timeouts timeouts;
-    TEXT(layers, 512);
-    device_timeouts_read(block_device_file_descriptor(device), &timeouts, &layers);
-    return timeouts.try_ms * 1000000;
+    return device_stack_read(block_device_file_descriptor(device)).timeouts.try_ms * 1000000;
 }
 
 struct waiting {

@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 
-#include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/host/device_users.h"
 #include "fs/qualify/layout.h"
@@ -109,7 +108,6 @@ static void describe(struct subject *lun, const struct lun_paths *found)
     const char *disk = found->is_map ? found->paths[0].name : found->name;
     char value[HOST_ATTRIBUTE_BYTES];
     struct text product;
-    TEXT(layers, 300); // names devices, so it is not for the report
     text_init(&product, lun->product, sizeof(lun->product));
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         if (strcmp(parts[i], "device/model") == 0 && has_private_model(lun->product))
@@ -122,7 +120,7 @@ static void describe(struct subject *lun, const struct lun_paths *found)
     read_wwid(disk, lun->wwid);
     lun->is_nvme = strncmp(disk, "nvme", strlen("nvme")) == 0;
     lun->transport = transports[found->paths[0].transport];
-    device_timeouts_read(lun->whole.device.fd, &lun->timeouts, &layers);
+    lun->timeouts = device_stack_read(lun->whole.device.fd).timeouts;
 }
 
 static bool has_one_wwid(const struct subject *lun, const struct lun_paths *found, struct text *why)
@@ -205,15 +203,21 @@ static bool has_no_writer(dev_t device, struct text *why)
     return result == 0 && writer == 0;
 }
 
-// md arrays and caches pass reservation_device_is_lun, but their members are no paths.
-static bool is_whole_lun(int fd, struct stat *status, struct lun_paths *found)
+// The checks write to single paths, past any layer above the LUN, so there must be none.
+static bool is_whole_lun(int fd, struct stat *status, struct lun_paths *found, struct text *why)
 {
-    char name[LUN_NAME_BYTES];
-    if (!reservation_device_is_lun(fd) || fstat(fd, status) != 0 ||
-        !lun_stack_name(status->st_rdev, name))
+    struct device_stack stack = device_stack_read(fd);
+    if (stack.sharing == STACK_UNSHARED) {
+        text_add(why, "%s keeps state on one host, so hosts cannot share it", stack.culprit);
         return false;
-    lun_paths_read(name, found);
-    return !found->is_map || strncmp(name, "dm-", 3) == 0;
+    }
+    if (stack.lun == 0 || fstat(fd, status) != 0 || stack.lun != status->st_rdev) {
+        text_add(why, "it is not a whole LUN, but %s. Name a disk or a multipath map",
+                 stack.layers);
+        return false;
+    }
+    lun_paths_read(stack.lun_name, found);
+    return true;
 }
 
 static bool open_whole(struct block_device_opened *device, const char *name,
@@ -227,8 +231,8 @@ static bool open_whole(struct block_device_opened *device, const char *name,
                  "it is in use on this host. If it is a path of a multipath map, name the map");
     else if (result != 0)
         text_add(why, "%s", strerror(-result));
-    else if (!is_whole_lun(device->fd, &status, found))
-        text_add(why, "it is not a whole LUN. Name a disk or a multipath map");
+    else if (!is_whole_lun(device->fd, &status, found, why))
+        return false;
     else if (ioctl(device->fd, BLKROGET, &is_read_only) == 0 && is_read_only)
         text_add(why, "it is read-only");
     else if (device->size_bytes < LUN_BYTES_MIN)

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/block/block_device_open.h"
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "fs/doctor/host_file.h"
 #include "fs/doctor/lun_paths.h"
 

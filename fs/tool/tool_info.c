@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/block/device_stack.h"
+#include "base/cleanup.h"
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/plural.h"
@@ -33,6 +38,37 @@ static void print_volume(struct json_object *info)
     printf("%-14s %llu of %llu MiB\n", "alloc groups", json_number(info, "group_count"),
            json_number(info, "group_bytes") >> 20);
     print_line("shared maps", json_text(info, "shared_maps"));
+}
+
+static void print_stack(struct json_object *stack)
+{
+    const char *sharing = json_text(stack, "sharing"), *layer = json_text(stack, "layer");
+    TEXT(line, 512);
+    print_line("stack", json_text(stack, "layers"));
+    if (strcmp(sharing, "shared") == 0)
+        text_add(&line, "no layer keeps state on one host");
+    else if (strcmp(sharing, "unshared") == 0)
+        text_add(&line, "not possible: %s keeps state on one host", layer);
+    else
+        text_add(&line, "not proven: %s is an unknown layer", layer);
+    print_line("  sharing", line.bytes);
+    print_line("  keys go to", json_text_or(stack, "key_device", "nothing: not a whole LUN"));
+    if (json_number(stack, "io_max_ms") > 0)
+        printf("%-14s %llu s\n", "  I/O limit", json_number(stack, "io_max_ms") / 1000);
+    else
+        print_line("  I/O limit", "none, so an expired lease proves nothing");
+    print_line("  discards", json_flag(stack, "discards") ? "passed" : "not supported");
+    print_line("  flushes", json_text(stack, "flushes"));
+}
+
+static bool add_stack(struct json_object *info, const char *device)
+{
+    CLEANUP_CLOSE int descriptor = open(device, O_PATH | O_CLOEXEC);
+    if (descriptor < 0)
+        return false;
+    struct device_stack stack = device_stack_read(descriptor);
+    status_stack_add(json_add_array(info, "stacks"), device, &stack);
+    return true;
 }
 
 static void print_mount(struct json_object *info)
@@ -76,6 +112,8 @@ static int run_info(const struct cli_call *call)
         info = json_object_new_object();
         json_add_text(info, "device", target.name);
         status_volume_add(info, &target.geometry);
+        if (!add_stack(info, target.name))
+            tool_warn("cannot examine the stack of %s: %s", target.name, strerror(errno));
     }
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
@@ -85,6 +123,8 @@ static int run_info(const struct cli_call *call)
         return tool_print_json(info);
     }
     print_volume(info);
+    for (unsigned i = 0; i < json_count(info, "stacks"); i++)
+        print_stack(json_element(info, "stacks", i));
     if (target.is_mounted)
         print_mount(info);
     else

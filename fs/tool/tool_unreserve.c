@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/block/block_device_file.h"
-#include "base/block/device_timeouts.h"
+#include "base/block/device_stack.h"
 #include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
@@ -56,8 +56,6 @@ static int check_unused(const char *lun, int descriptor)
 {
     struct tool_target target = {0};
     struct claim_users users = {0};
-    struct device_timeouts timeouts;
-    TEXT(layers, 300);
     char first[PATH_MAX];
     int probed = volume_probe(lun, &target.geometry);
     const char *path = probed == -ERROR_LUN_FURTHER && find_volume(lun, first) ? first : lun;
@@ -69,7 +67,7 @@ static int check_unused(const char *lun, int descriptor)
     struct block_device *device = tool_target_open(&target);
     if (device == NULL)
         return TOOL_EXIT_FAILURE;
-    device_timeouts_read(descriptor, &timeouts, &layers);
+    struct device_timeouts timeouts = device_stack_read(descriptor).timeouts;
     struct claim_config config = {.device = device,
                                   .geometry = &target.geometry,
                                   .clock = claim_clock_system(),
@@ -113,7 +111,7 @@ static int run_unreserve(const struct cli_call *call)
     CLEANUP_CLOSE int descriptor = open(path, O_RDONLY | O_CLOEXEC);
     if (descriptor < 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, strerror(errno));
-    if (!reservation_device_is_lun(descriptor))
+    if (device_stack_read(descriptor).lun == 0)
         return tool_fail(
             TOOL_EXIT_FAILURE,
             "%s is not a whole LUN; files and partitions have no persistent reservations", path);

@@ -167,10 +167,10 @@ tests/unit/test_fuse_dialect_SOURCES   := tests/unit/fs/fuse/test_fuse_dialect.c
 tests/unit/test_fuse_dialect_LIBRARIES := fs base
 tests/unit/test_fuse_dialect_LDLIBS    := -lcmocka
 
-UNIT_TESTS += tests/unit/test_device_timeouts
-tests/unit/test_device_timeouts_SOURCES   := tests/unit/base/test_device_timeouts.c
-tests/unit/test_device_timeouts_LIBRARIES := base
-tests/unit/test_device_timeouts_LDLIBS    := -lcmocka
+UNIT_TESTS += tests/unit/test_device_stack
+tests/unit/test_device_stack_SOURCES   := tests/unit/base/test_device_stack.c
+tests/unit/test_device_stack_LIBRARIES := base
+tests/unit/test_device_stack_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_io_retry
 tests/unit/test_io_retry_SOURCES   := tests/unit/fs/volume/test_io_retry.c fs/volume/io_retry.c

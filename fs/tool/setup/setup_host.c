@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/setup/setup_host.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <openssl/sha.h>
 #include <string.h>
 #include <time.h>
 
+#include "base/block/device_stack.h"
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/probe/fence_outlook.h"
+#include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_options.h"
 #include "fs/tool/setup/setup_fstab.h"
 #include "fs/tool/setup/setup_mount.h"
@@ -35,22 +38,31 @@ int setup_host_take_options(const struct cli_call *call, struct setup_host *host
     return TOOL_EXIT_OK;
 }
 
-// The mount's own warning goes to the journal, where nobody looks on the first day.
-static void warn_of_fencing(const struct setup_host *host)
+// Before anything is formatted. The mount's own warning goes to the journal, where nobody looks on
+// the first day.
+static bool check_stack(const struct setup_host *host)
 {
-    CLEANUP_CLOSE int device = open(host->volume.device, O_RDONLY | O_CLOEXEC);
+    const char *path = host->volume.device;
+    CLEANUP_CLOSE int device = open(path, O_RDONLY | O_CLOEXEC);
     struct mount_options options;
-    TEXT(warning, 512);
+    TEXT(why, 512);
     mount_options_init(&options);
-    if (device >= 0 && mount_options_parse(&options, host->invitation.options, &warning) &&
-        fence_outlook_warns(device, &options, &warning))
-        tool_warn("%s: %s", host->volume.device, warning.bytes);
+    if (device < 0)
+        return setup_fail("cannot open %s: %s", path, strerror(errno));
+    if (!mount_options_parse(&options, host->invitation.options, &why))
+        return setup_fail("%s", why.bytes);
+    struct device_stack stack = device_stack_read(device);
+    bool is_running = fuse_mount_is_lunfs(host->invitation.directory, NULL, 0);
+    if (!is_running && fence_outlook_refuses(&stack, &options, &why))
+        return setup_fail("%s: %s", path, why.bytes);
+    if (fence_outlook_warns(device, &stack, &options, &why))
+        tool_warn("%s: %s", path, why.bytes);
+    return true;
 }
 
 bool setup_host_check(const struct setup_host *host)
 {
-    warn_of_fencing(host);
-    return setup_fstab_check(&host->volume, host->invitation.directory) &&
+    return check_stack(host) && setup_fstab_check(&host->volume, host->invitation.directory) &&
            setup_mount_check(&host->volume, host->invitation.directory);
 }
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/operations/ha/ha_checks.h"
 
-#include <string.h>
-
 #include "base/json.h"
+#include "fs/protocol/reply_states.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/vm/program.h"
@@ -26,23 +25,28 @@ bool ha_check_located(const struct inventory *inventory, struct text *why)
     return name == NULL;
 }
 
-static bool check_volume(const char *volume, struct text *why)
+static bool check_volume(const char *volume, struct json_object *nodes, struct text *why)
 {
-    static const char *const methods[] = {"reservation", "command", "lease"};
-    struct json_object *nodes =
-        program_ask((const char *[]){"lunfs", "nodes", volume, "--json", NULL});
-    const char *means = json_text_or(nodes, "fenced_by", NULL);
-    bool can_fence = false;
-    for (size_t i = 0; means != NULL && i < sizeof(methods) / sizeof(methods[0]); i++)
-        can_fence = can_fence || strncmp(means, methods[i], strlen(methods[i])) == 0;
-    if (!can_fence)
+    static const char remedy[] = "mount it in the cluster, from a LUN with persistent reservations "
+                                 "or with fence=COMMAND";
+    const char *unshared = json_text(nodes, "unshared_stack");
+    unsigned long long lease_s = reply_slow_lease_s(nodes);
+    if (unshared[0] != '\0')
+        text_fail(why, CODE_NO_FENCING, "%s has no safe fencing: %s", volume, unshared);
+    else if (lease_s > 0)
         text_fail(why, CODE_NO_FENCING,
-                  "%s has no safe fencing, so the VMs of a failed host could not be restarted; "
-                  "mount it in the cluster, from a LUN with persistent reservations or with "
-                  "fence=COMMAND (see `lunfs nodes %s`)",
-                  volume, volume);
-    json_object_put(nodes);
-    return can_fence;
+                  "%s is fenced only by lease, so the VMs of a failed host would stay down for "
+                  "%llu minutes; %s (see `lunfs doctor %s`)",
+                  volume, (lease_s + 30) / 60, remedy, volume);
+    else if (!reply_has_fence_method(nodes, "reservation") &&
+             !reply_has_fence_method(nodes, "command") && !reply_has_fence_method(nodes, "lease"))
+        text_fail(why, CODE_NO_FENCING,
+                  "%s has no safe fencing, so the VMs of a failed host could not be restarted; %s "
+                  "(see `lunfs nodes %s`)",
+                  volume, remedy, volume);
+    else
+        return true;
+    return false;
 }
 
 bool ha_check_fencing(struct text *why)
@@ -50,7 +54,9 @@ bool ha_check_fencing(struct text *why)
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     shared_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
-        if (!check_volume(volumes.each[i], why))
+        CLEANUP_JSON struct json_object *nodes =
+            program_ask((const char *[]){"lunfs", "nodes", volumes.each[i], "--json", NULL});
+        if (!check_volume(volumes.each[i], nodes, why))
             return false;
     }
     return true;

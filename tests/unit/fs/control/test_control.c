@@ -348,6 +348,24 @@ static void test_fence_methods_are_whole_words(void **state)
     assert_false(has_state(has_lease, "{}"));
 }
 
+static bool is_slow(struct json_object *nodes)
+{
+    return reply_slow_lease_s(nodes) > 0;
+}
+
+static void test_long_lease_is_no_fence(void **state)
+{
+    (void)state;
+    assert_true(has_state(is_slow, "{'fenced_by': 'lease', 'lease_fence_ms': 2640000}"));
+    assert_false(has_state(is_slow, "{'fenced_by': 'command, lease', 'lease_fence_ms': 2640000}"));
+    assert_false(has_state(is_slow, "{'fenced_by': 'reservation', 'lease_fence_ms': 2640000}"));
+    assert_false(
+        has_state(is_slow, "{'fenced_by': 'lease', 'lease_fence_ms': 7000, 'fence_ms': 1207000}"));
+    // As release 0.4.0 answers.
+    assert_true(has_state(is_slow, "{'fenced_by': 'lease', 'fence_ms': 2670000}"));
+    assert_false(has_state(is_slow, "{'fenced_by': 'lease', 'fence_ms': 307000}"));
+}
+
 static void repeat_requests(void)
 {
     CLEANUP_JSON struct json_object *result = NULL;
@@ -447,6 +465,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_unfinished_requests_are_repeated, setup,
                                         teardown),
         cmocka_unit_test(test_fence_methods_are_whole_words),
+        cmocka_unit_test(test_long_lease_is_no_fence),
         cmocka_unit_test_setup_teardown(test_places_are_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_root, setup, teardown),
     };

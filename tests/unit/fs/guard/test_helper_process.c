@@ -330,7 +330,7 @@ static void test_worker_has_a_lun_found(void **state)
     block_device_close(device);
     assert_int_equal(guard_lun_find(world.luns, 77, &found), 0);
     assert_string_equal(found.path, path);
-    assert_false(found.is_lun); // it is a file
+    assert_int_equal(found.stack.lun, 0); // it is a file
     unlink(path);
 }
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether a multipath device queues for ever when all of its paths are lost: read from the table
+// What only device-mapper's control device tells about a map. Asking it takes CAP_SYS_ADMIN.
+//
+// Whether a multipath device queues for ever when all of its paths are lost is read from the table
 // that is active in the kernel, not from a configuration file that multipathd may have overruled.
 //
 //   features of the table     multipath.conf            what happens without a path
@@ -14,6 +16,17 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
+
+enum { DEVICE_MAPPER_TYPES_MAX = 8, DEVICE_MAPPER_TYPE_BYTES = 16 };
+
+// The distinct target types of a map's active table: "linear", "thin" ...
+struct device_mapper_types {
+    unsigned count; // 0: they cannot be read, or are too many
+    char names[DEVICE_MAPPER_TYPES_MAX][DEVICE_MAPPER_TYPE_BYTES];
+};
+
+// Does no I/O, and does not read the table's parameters, which may hold a key.
+void device_mapper_read_types(dev_t device, struct device_mapper_types *types);
 
 // Whether a line of a multipath table (what stands behind the target's name) says queue_if_no_path.
 // True also for what cannot be read: the cautious answer.

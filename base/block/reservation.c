@@ -149,17 +149,31 @@ static void renew_refused_paths(struct job *job)
     }
 }
 
-// No incarnation has the highest bit, so a LUN that knows the command answers with a conflict.
+// No incarnation has the highest bit, so the standards demand a conflict. SPDK reports success when
+// it finds nothing to remove; such a target must still refuse a sender whose key is wrong.
+static int rehearse_on(struct job *job, uint64_t path)
+{
+    uint64_t nobody = job->key ^ UINT64_C(1) << 63;
+    int answer = job->commands->preempt(job->context, path, job->key, nobody);
+    if (answer == 0)
+        answer = job->commands->preempt(job->context, path, nobody, nobody);
+    if (answer == -EBADE)
+        return 0;
+    bool is_unanswered = answer == -ENOLINK || answer == -EAGAIN || answer == -EBUSY ||
+                         answer == -ETIMEDOUT || answer == -EIO;
+    return is_unanswered ? answer : RESERVATION_CANNOT_PREEMPT;
+}
+
+// Rule 144. The key stays while the LUN has not answered, because the reservation would end with
+// the last key, and the caller tries again.
 static int rehearse_fence(struct job *job)
 {
-    int first = 0;
-    while (!job->has_key[first])
-        first++;
-    uint64_t nobody = job->key ^ UINT64_C(1) << 63;
-    if (job->commands->preempt(job->context, job->paths[first], job->key, nobody) != -EOPNOTSUPP)
-        return 0;
-    register_paths(job, job->key, 0, false);
-    return RESERVATION_CANNOT_PREEMPT;
+    int result = -ENOLINK;
+    for (int i = 0; i < job->path_count && result != 0 && result != RESERVATION_CANNOT_PREEMPT; i++)
+        result = job->has_key[i] ? rehearse_on(job, job->paths[i]) : result;
+    if (result == RESERVATION_CANNOT_PREEMPT)
+        register_paths(job, job->key, 0, false);
+    return result;
 }
 
 static int register_host(struct job *job)

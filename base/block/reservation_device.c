@@ -248,6 +248,18 @@ struct reservation_commands reservation_device_commands(int descriptor)
     };
 }
 
+int reservation_device_persists(int descriptor)
+{
+    void *context = reservation_device_commands(descriptor).context;
+    uint64_t paths[RESERVATION_PATHS_MAX];
+    int count = list_paths(context, paths), result = count < 0 ? count : -ENOLINK;
+    for (int i = 0; i < count && result < 0; i++) {
+        CLEANUP_PATH struct open_path on = path_open(context, paths[i]);
+        result = on.protocol != NULL ? on.protocol->persists(on.descriptor) : on.descriptor;
+    }
+    return result;
+}
+
 const char *reservation_device_fence_method(int path)
 {
     return path_open(reservation_device_commands(path).context, PATH_SELF)

@@ -12,6 +12,10 @@
 // CAP_SYS_RAWIO. Each waits for the LUN.
 struct reservation_commands reservation_device_commands(int descriptor);
 
+// Whether the keys that are registered now would survive a power loss of the target: 1, 0 or a
+// negative errno. Asks the LUN.
+int reservation_device_persists(int descriptor);
+
 // The names of the commands with which RESERVATION_SHUT_OUT fences over `path`, an open disk that
 // has reservations. Asks the LUN.
 const char *reservation_device_fence_method(int path);

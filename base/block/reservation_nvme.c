@@ -1,37 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 // NVMe reservations. A key belongs to the host, whichever controller carries the command, and the
-// kernel chooses the path. The ioctls of <linux/pr.h> serve where they can; unregistering and
-// listing keys need pass-through commands.
+// kernel chooses the path. All commands are passed through, because the ioctls of <linux/pr.h>
+// translate the target's status differently in each kernel, always ask for persistence, and cannot
+// unregister or list keys.
 #include <endian.h>
 #include <errno.h>
 #include <linux/nvme_ioctl.h>
-#include <linux/pr.h>
 #include <string.h>
 #include <sys/ioctl.h>
 
 #include "base/block/reservation_path.h"
 
-enum { OPCODE_REGISTER = 0x0d, OPCODE_REPORT = 0x0e, ACTION_UNREGISTER = 1 };
-enum { TYPE_ALL_REGISTRANTS = 5, REPORT_BYTES = 16384, TRIES = 3 };
+enum { OPCODE_REGISTER = 0x0d, OPCODE_REPORT = 0x0e, OPCODE_ACQUIRE = 0x11 };
+// Command dword 10 of Reservation Register, and of Reservation Acquire.
+enum { REGISTER_NEW, REGISTER_REMOVE, REGISTER_REPLACE, REGISTER_IGNORE_KEY = 1 << 3 };
+enum : uint32_t { REGISTER_PERSIST = 3u << 30 };
+enum { ACQUIRE_RESERVE, ACQUIRE_PREEMPT_AND_ABORT = 2, ACQUIRE_TYPE_SHIFT = 8 };
+enum { TYPE_ALL_REGISTRANTS = 5, REPORT_BYTES = 16384, REPORT_PERSISTS_AT = 9, TRIES = 3 };
 enum { STATUS_MASK = 0x7ff, STATUS_INVALID_OPCODE = 0x01, STATUS_INVALID_FIELD = 0x02 };
 enum { STATUS_NOT_READY = 0x82, STATUS_CONFLICT = 0x83 };
 enum { STATUS_TYPE_MASK = 0x700, STATUS_TYPE_PATH = 0x300 };
-// PR_STS_* of a newer <linux/pr.h>. Its path failures are multiples of the last one.
-enum { KERNEL_STATUS_IO_ERROR = 0x02, KERNEL_STATUS_CONFLICT = 0x18, KERNEL_STATUS_PATH = 0x10000 };
 
-// A positive answer is the NVMe status, except that newer kernels translate that of <linux/pr.h>.
-// A target that rejects a field also sets the do-not-retry bit, so a bare 2 is the kernel's.
+// A positive answer is the NVMe status.
 // EINTR: the kernel has cancelled the command because its controller is being reset.
-static int result_of(int answer, bool may_be_translated)
+static int result_of(int answer)
 {
     int status = answer & STATUS_MASK;
     if (answer <= 0)
         return answer == 0 ? 0 : errno == EINTR ? -ENOLINK : -errno;
-    if (status == STATUS_CONFLICT || (may_be_translated && answer == KERNEL_STATUS_CONFLICT))
+    if (status == STATUS_CONFLICT)
         return -EBADE;
-    if (may_be_translated && answer == KERNEL_STATUS_IO_ERROR)
-        return -EIO;
-    if (answer >= KERNEL_STATUS_PATH || (status & STATUS_TYPE_MASK) == STATUS_TYPE_PATH)
+    if ((status & STATUS_TYPE_MASK) == STATUS_TYPE_PATH)
         return -ENOLINK;
     if (status == STATUS_NOT_READY)
         return -EBUSY;
@@ -39,62 +38,74 @@ static int result_of(int answer, bool may_be_translated)
 }
 
 // The kernel does not send these again when a path fails.
-static int ask(int path, unsigned long request, void *argument)
+static int pass_through(int path, struct nvme_passthru_cmd *command)
 {
-    int result = -EIO;
+    int namespace_id = ioctl(path, NVME_IOCTL_ID), result = -EIO;
+    if (namespace_id < 0)
+        return errno == ENOTTY || errno == EINVAL ? -EOPNOTSUPP : -errno;
+    command->nsid = (uint32_t)namespace_id;
     for (unsigned i = 0; i < TRIES && (result == -EIO || result == -ENOLINK); i++)
-        result = result_of(ioctl(path, request, argument), request != NVME_IOCTL_IO_CMD);
+        result = result_of(ioctl(path, NVME_IOCTL_IO_CMD, command));
     return result;
 }
 
-static int pass_through(int path, struct nvme_passthru_cmd *command)
+static int send_keys(int path, uint8_t opcode, uint32_t dword_10, uint64_t key, uint64_t other_key)
 {
-    int namespace_id = ioctl(path, NVME_IOCTL_ID);
-    if (namespace_id < 0)
-        return -errno;
-    command->nsid = (uint32_t)namespace_id;
-    return ask(path, NVME_IOCTL_IO_CMD, command);
-}
-
-// The kernel would send "replace with key 0", which leaves the host registered.
-static int unregister(int path, uint64_t key)
-{
-    uint64_t keys[2] = {htole64(key), 0};
-    struct nvme_passthru_cmd command = {.opcode = OPCODE_REGISTER,
-                                        .addr = (uintptr_t)keys,
-                                        .data_len = sizeof(keys),
-                                        .cdw10 = ACTION_UNREGISTER};
+    uint64_t keys[2] = {htole64(key), htole64(other_key)};
+    struct nvme_passthru_cmd command = {
+        .opcode = opcode, .addr = (uintptr_t)keys, .data_len = sizeof(keys), .cdw10 = dword_10};
     return pass_through(path, &command);
 }
 
-// Without an old key the kernel sends Register, which conflicts with an earlier key of this host
-// whatever the flags say. With one it sends Replace, which needs an earlier key.
-static int register_key(int path, uint64_t old_key, uint64_t key, bool replaces)
+// A target that cannot keep keys through a power loss may reject the request to do so.
+static int put_key(int path, uint32_t action, uint64_t old_key, uint64_t key)
 {
-    struct pr_registration registration = {.old_key = replaces ? 0 : old_key, .new_key = key};
-    if (key == 0)
-        return unregister(path, old_key);
-    int result = ask(path, IOC_PR_REGISTER, &registration);
-    if (result != -EBADE || !replaces)
-        return result;
-    registration.old_key = key;
-    registration.flags = PR_FL_IGNORE_KEY;
-    return ask(path, IOC_PR_REGISTER, &registration);
+    int result = send_keys(path, OPCODE_REGISTER, action | REGISTER_PERSIST, old_key, key);
+    return result == -EOPNOTSUPP ? send_keys(path, OPCODE_REGISTER, action, old_key, key) : result;
 }
 
-// The layout depends on the size of host identifiers: 128 bits (`is_extended`) or 64 bits.
-static int report_as(int path, bool is_extended, struct reservation_report *found)
+// Register conflicts with an earlier key of this host whatever the flags say, and Replace needs
+// one.
+static int register_key(int path, uint64_t old_key, uint64_t key, bool replaces)
 {
-    uint8_t answer[REPORT_BYTES] = {0};
-    size_t entry_bytes = is_extended ? 64 : 24, key_offset = is_extended ? 8 : 16;
+    if (key == 0)
+        return send_keys(path, OPCODE_REGISTER, REGISTER_REMOVE, old_key, 0);
+    if (old_key != 0 && !replaces)
+        return put_key(path, REGISTER_REPLACE, old_key, key);
+    int result = put_key(path, REGISTER_NEW, 0, key);
+    if (result != -EBADE || !replaces)
+        return result;
+    return put_key(path, REGISTER_REPLACE | REGISTER_IGNORE_KEY, key, key);
+}
+
+static int acquire(int path, uint32_t action, uint64_t key, uint64_t victim)
+{
+    return send_keys(path, OPCODE_ACQUIRE, action | TYPE_ALL_REGISTRANTS << ACQUIRE_TYPE_SHIFT, key,
+                     victim);
+}
+
+// The layout depends on the size of host identifiers: 128 bits (*is_extended) or 64 bits.
+static int read_report(int path, uint8_t answer[REPORT_BYTES], bool *is_extended)
+{
     struct nvme_passthru_cmd command = {.opcode = OPCODE_REPORT,
                                         .addr = (uintptr_t)answer,
-                                        .data_len = sizeof(answer),
-                                        .cdw10 = sizeof(answer) / 4 - 1,
-                                        .cdw11 = is_extended};
+                                        .data_len = REPORT_BYTES,
+                                        .cdw10 = REPORT_BYTES / 4 - 1,
+                                        .cdw11 = 1};
     int result = pass_through(path, &command);
+    *is_extended = result != -EIO && result != -EOPNOTSUPP;
+    command.cdw11 = 0;
+    return *is_extended ? result : pass_through(path, &command);
+}
+
+static int report(int path, struct reservation_report *found)
+{
+    uint8_t answer[REPORT_BYTES] = {0};
+    bool is_extended;
+    int result = read_report(path, answer, &is_extended);
     if (result != 0)
         return result;
+    size_t entry_bytes = is_extended ? 64 : 24, key_offset = is_extended ? 8 : 16;
     found->type = answer[4] == 0                      ? RESERVATION_TYPE_NONE
                   : answer[4] == TYPE_ALL_REGISTRANTS ? RESERVATION_TYPE_ALL_REGISTRANTS
                                                       : RESERVATION_TYPE_FOREIGN;
@@ -108,19 +119,20 @@ static int report_as(int path, bool is_extended, struct reservation_report *foun
     return 0;
 }
 
-static int report(int path, struct reservation_report *found)
+static int persists(int path)
 {
-    int result = report_as(path, true, found);
-    return result == -EIO || result == -EOPNOTSUPP ? report_as(path, false, found) : result;
+    uint8_t answer[REPORT_BYTES] = {0};
+    bool is_extended;
+    int result = read_report(path, answer, &is_extended);
+    return result != 0 ? result : answer[REPORT_PERSISTS_AT] & 1;
 }
 
 // Linux's target answers every registrant but the first with a conflict, although all of them hold
 // the reservation.
 static int reserve(int path, uint64_t key)
 {
-    struct pr_reservation reservation = {.key = key, .type = PR_WRITE_EXCLUSIVE_ALL_REGS};
     struct reservation_report found;
-    int result = ask(path, IOC_PR_RESERVE, &reservation);
+    int result = acquire(path, ACQUIRE_RESERVE, key, 0);
     if (result != -EBADE)
         return result;
     result = report(path, &found);
@@ -133,12 +145,9 @@ static int reserve(int path, uint64_t key)
     return -EBADE;
 }
 
-// The kernel's "old" key is the sender's, and its "new" key is the victim's.
 static int preempt(int path, uint64_t key, uint64_t victim)
 {
-    struct pr_preempt order = {
-        .old_key = key, .new_key = victim, .type = PR_WRITE_EXCLUSIVE_ALL_REGS};
-    return ask(path, IOC_PR_PREEMPT_ABORT, &order);
+    return acquire(path, ACQUIRE_PREEMPT_AND_ABORT, key, victim);
 }
 
 // Preempt and Abort completes only after the commands of the victim's controllers have ended. No
@@ -158,6 +167,6 @@ static const char *fence_method(int path)
 const struct reservation_protocol *reservation_protocol_nvme(void)
 {
     static const struct reservation_protocol protocol = {
-        register_key, reserve, preempt, report, drain, NULL, fence_method, NULL};
+        register_key, reserve, preempt, report, drain, NULL, fence_method, NULL, persists};
     return &protocol;
 }

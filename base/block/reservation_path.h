@@ -15,8 +15,9 @@ struct reservation_protocol {
     bool (*is_of_name)(int path, uint64_t key, const char *name);
     const char *(*fence_method)(int path);
     int (*erase)(int path, uint64_t key); // may be NULL
+    int (*persists)(int path);            // as reservation_device_persists
 };
 
 const struct reservation_protocol *reservation_protocol_scsi(void);
-// Other devices get the same requests, and the kernel refuses them.
+// Other devices get the same requests, and answer -EOPNOTSUPP.
 const struct reservation_protocol *reservation_protocol_nvme(void);

@@ -34,7 +34,7 @@ enum {
     RESERVE_IN = 0x5e,
     RESERVE_OUT = 0x5f,
 };
-enum { IN_READ_KEYS, IN_READ_RESERVATION, IN_READ_FULL_STATUS = 3 };
+enum { IN_READ_KEYS, IN_READ_RESERVATION, IN_REPORT_CAPABILITIES, IN_READ_FULL_STATUS };
 enum {
     OUT_REGISTER,
     OUT_RESERVE,
@@ -287,6 +287,15 @@ static int erase(int path, uint64_t key)
     return reserve_out(path, OUT_CLEAR, key, 0, 0);
 }
 
+static int persists(int path)
+{
+    enum { PERSISTENCE_IS_ACTIVE = 1 }; // PTPL_A
+    uint8_t answer[8] = {0};
+    uint8_t command[10] = {RESERVE_IN, IN_REPORT_CAPABILITIES, [8] = sizeof(answer)};
+    int result = execute(path, command, SG_DXFER_FROM_DEV, answer, sizeof(answer));
+    return result != 0 ? result : answer[3] & PERSISTENCE_IS_ACTIVE;
+}
+
 static const char *fence_method(int path)
 {
     if (lacks_abort(path))
@@ -297,6 +306,6 @@ static const char *fence_method(int path)
 const struct reservation_protocol *reservation_protocol_scsi(void)
 {
     static const struct reservation_protocol protocol = {
-        register_key, reserve, preempt, report, drain, is_of_name, fence_method, erase};
+        register_key, reserve, preempt, report, drain, is_of_name, fence_method, erase, persists};
     return &protocol;
 }

@@ -1,14 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether a failed host can be fenced, and whether one is waiting for it.
 #include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/block/reservation_device.h"
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/lun_paths.h"
+#include "fs/doctor/task.h"
+
+enum { PERSISTENCE_UNKNOWN = 2, PERSISTENCE_TIMEOUT_MS = 3000 };
 
 static bool has_method(const struct volume_facts *volume)
 {
@@ -36,6 +43,37 @@ static void check_method(const struct host_facts *host, const struct volume_fact
     }
 }
 
+static int print_persistence(const void *device)
+{
+    CLEANUP_CLOSE int descriptor = open(device, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int result = descriptor < 0 ? -errno : reservation_device_persists(descriptor);
+    if (result < 0)
+        dprintf(STDOUT_FILENO, "%s", strerror(-result));
+    return result < 0 ? PERSISTENCE_UNKNOWN : result;
+}
+
+// In a child, because the LUN may be stalled.
+static void report_persistence(const char *device)
+{
+    struct task task;
+    task_start(&task, print_persistence, device);
+    task_wait_all(&task, 1, PERSISTENCE_TIMEOUT_MS);
+    if (task.end == TASK_EXITED && task.exit_code == 0) {
+        check_finding(CHECK_WARNING,
+                      "%s loses its reservation keys when the array loses power: until the hosts "
+                      "have restored them, a fenced host can write",
+                      device);
+        check_remedy("Enable persistence through power loss (APTPL or PTPL) on the array.");
+    } else if (task.end != TASK_EXITED || task.exit_code != 1) {
+        check_finding(CHECK_NOTE,
+                      "it is not known whether %s keeps its keys through a power loss: %s", device,
+                      task.end == TASK_EXITED ? task.output : "it does not answer");
+        check_remedy("Look for persistence through power loss (APTPL or PTPL) in the array's "
+                     "settings.");
+    }
+    task_deinit(&task);
+}
+
 // Their absence is only a note beside a fence command, or on a trial device such as a loop device.
 static void check_reservations(const struct host_facts *host, const struct volume_facts *volume)
 {
@@ -59,6 +97,10 @@ static void check_reservations(const struct host_facts *host, const struct volum
     if (are_used) {
         check_remedy("Check that every host has a working path to the LUN. The hosts restore the "
                      "reservation by themselves.");
+        for (unsigned i = 0; geteuid() == 0 && i < volume_facts_device_count(volume); i++) {
+            if (volume_facts_device(volume, i)[0] != '\0')
+                report_persistence(volume_facts_device(volume, i));
+        }
         return;
     }
     check_remedy("Use a whole LUN, and enable persistent reservations for all hosts on the array. "

@@ -79,8 +79,8 @@ static int preempt(void *context, uint64_t path, uint64_t key, uint64_t victim)
     bool is_any = false;
     if (is_down(host, path))
         return -ENOLINK;
-    if (reservations->lacks_preempt)
-        return -EOPNOTSUPP;
+    if (reservations->preempt_error != 0 || reservations->ignores_preempts)
+        return reservations->preempt_error;
     if (reservations->keys[owner_of(reservations, path)] != key)
         return -EBADE;
     for (unsigned nexus = 1; nexus < SIM_NEXUS_MAX; nexus++) {
@@ -92,7 +92,7 @@ static int preempt(void *context, uint64_t path, uint64_t key, uint64_t victim)
         if (host->preempted != NULL)
             host->preempted(host->context, nexus);
     }
-    return is_any ? 0 : -EBADE;
+    return is_any || reservations->preempts_absent_keys ? 0 : -EBADE;
 }
 
 static int report(void *context, uint64_t path, struct reservation_report *found)

@@ -16,7 +16,10 @@ struct sim_reservations {
     // Not in the standards' simplest form, but in arrays:
     uint8_t same_as[SIM_NEXUS_MAX]; // this nexus shares the registration of that one; 0: of none
     bool is_refused[SIM_NEXUS_MAX]; // although it has a key, until it registers anew
-    bool lists_shared_twice, lacks_preempt;
+    bool lists_shared_twice;
+    int preempt_error;         // the answer to every preempt, unless 0
+    bool preempts_absent_keys; // with success, as SPDK does
+    bool ignores_preempts;     // and reports success
     bool is_reserved;
     bool is_foreign; // by somebody, in another way: nobody else may reserve
 };

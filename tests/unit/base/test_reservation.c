@@ -2,10 +2,12 @@
 // What a life asks of the LUN's reservations (base/block/reservation.h), against a LUN that knows
 // them.
 #include <errno.h>
+#include <linux/nvme_ioctl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/ioctl.h>
 
 #include <cmocka.h>
 
@@ -20,6 +22,8 @@ static struct world {
     struct sim_host n1, n2, n3;
     unsigned drain_count;
     int nvme_answer;
+    bool nvme_cannot_persist;
+    uint32_t nvme_dword_10; // of the last command
 } world;
 
 static int setup(void **state)
@@ -254,9 +258,26 @@ static void test_path_to_another_lun_gets_no_key(void **state)
 static void test_lun_that_cannot_preempt_keeps_no_key(void **state)
 {
     (void)state;
-    world.lun.lacks_preempt = true;
-    assert_int_equal(act(&world.n1, RESERVATION_REGISTER, 11, 0), RESERVATION_CANNOT_PREEMPT);
-    assert_int_equal(world.lun.keys[N1_PATH] | world.lun.keys[N1_OTHER_PATH], 0);
+    static const int answers[] = {-EOPNOTSUPP, -EINVAL, -EPERM, 0};
+    world.lun.ignores_preempts = true;
+    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
+        world.lun.preempt_error = answers[i];
+        assert_int_equal(act(&world.n1, RESERVATION_REGISTER, 11, 0), RESERVATION_CANNOT_PREEMPT);
+        assert_int_equal(world.lun.keys[N1_PATH] | world.lun.keys[N1_OTHER_PATH], 0);
+    }
+}
+
+static void test_unanswered_rehearsal_proves_nothing(void **state)
+{
+    (void)state;
+    world.lun.preempt_error = -EIO;
+    assert_int_equal(act(&world.n1, RESERVATION_REGISTER, 11, 0), -EIO);
+    world.lun.preempt_error = -ENOLINK;
+    assert_int_equal(act(&world.n1, RESERVATION_REGISTER, 11, 0), -ENOLINK);
+    assert_int_equal(world.lun.keys[N1_PATH], 11);
+    world.lun.preempt_error = 0;
+    world.lun.preempts_absent_keys = true;
+    assert_int_equal(act(&world.n1, RESERVATION_REGISTER, 11, 0), 0);
 }
 
 static void test_twin_is_recognised(void **state)
@@ -385,8 +406,15 @@ static void test_one_lun_does_not_hide_the_next(void **state)
 int __wrap_ioctl(int descriptor, unsigned long request, ...); // NOLINT
 int __wrap_ioctl(int descriptor, unsigned long request, ...)  // NOLINT
 {
-    (void)descriptor, (void)request;
-    return world.nvme_answer;
+    va_list arguments;
+    (void)descriptor;
+    if (request == NVME_IOCTL_ID)
+        return 1;
+    assert_int_equal(request, NVME_IOCTL_IO_CMD);
+    va_start(arguments, request);
+    world.nvme_dword_10 = va_arg(arguments, struct nvme_passthru_cmd *)->cdw10;
+    va_end(arguments);
+    return world.nvme_cannot_persist && world.nvme_dword_10 >> 30 == 3 ? 0x2 : world.nvme_answer;
 }
 
 static int nvme_result(int answer)
@@ -398,19 +426,31 @@ static int nvme_result(int answer)
 static void test_nvme_path_errors_are_not_refusals(void **state)
 {
     (void)state;
-    assert_int_equal(nvme_result(0x2), -EIO);           // PR_STS_IOERR
-    assert_int_equal(nvme_result(0x10000), -ENOLINK);   // PR_STS_PATH_FAILED
+    assert_int_equal(nvme_result(0x6), -EIO);           // internal error
+    assert_int_equal(nvme_result(0x370), -ENOLINK);     // host path error
+    assert_int_equal(nvme_result(0x2), -EOPNOTSUPP);    // invalid field
     assert_int_equal(nvme_result(0x303), -ENOLINK);     // ANA transition
     assert_int_equal(nvme_result(0x82), -EBUSY);        // namespace not ready
     assert_int_equal(nvme_result(0x4002), -EOPNOTSUPP); // invalid field, do not retry
     assert_int_equal(nvme_result(0x4083), -EBADE);
-    assert_int_equal(nvme_result(0x18), -EBADE);
+}
+
+static void test_nvme_target_need_not_persist(void **state)
+{
+    (void)state;
+    assert_int_equal(nvme_result(0), 0);
+    assert_int_equal(world.nvme_dword_10 >> 30, 3);
+    world.nvme_cannot_persist = true;
+    assert_int_equal(nvme_result(0), 0);
+    assert_int_equal(world.nvme_dword_10 >> 30, 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_keys_name_lives, setup),
+        cmocka_unit_test_setup(test_unanswered_rehearsal_proves_nothing, setup),
+        cmocka_unit_test_setup(test_nvme_target_need_not_persist, setup),
         cmocka_unit_test(test_shared_registration_is_no_witness),
         cmocka_unit_test_setup(test_refused_path_is_registered_anew, setup),
         cmocka_unit_test_setup(test_path_to_another_lun_gets_no_key, setup),

@@ -230,7 +230,7 @@ static void test_guard_has_the_lun_asked(void **state)
     struct guard_message message = {
         .type = GUARD_RESERVATION, .id = 7, .status = RESERVATION_REGISTER, .key = 1};
     assert_int_equal(guard_message_send(world.guard, &message), 0);
-    assert_int_equal(result_of(GUARD_RESERVATION), ENOTTY);
+    assert_int_equal(result_of(GUARD_RESERVATION), EOPNOTSUPP);
 }
 
 // --- the mount -----------------------------------------------------------------------------------

@@ -136,14 +136,16 @@ static const struct block_device_opened *opened_of(const struct block_device_lun
 typedef int device_change(const struct block_device_opened *opened, uint64_t offset,
                           uint64_t length);
 
+// A LUN that lacks the command does not keep it from the others.
 static int change_each(const struct block_device_luns *luns, device_change *change, uint64_t offset,
                        uint64_t length)
 {
     int result = 0;
-    while (length > 0 && result == 0) {
+    while (length > 0 && (result == 0 || result == -EOPNOTSUPP)) {
         uint64_t on_lun, run = length;
         int fd = lun_map_find(&luns->map, offset, &on_lun, &run);
-        result = fd < 0 ? -EIO : change(opened_of(luns, fd), on_lun, run);
+        int changed = fd < 0 ? -EIO : change(opened_of(luns, fd), on_lun, run);
+        result = changed != 0 ? changed : result;
         offset += run;
         length -= run;
     }

@@ -80,7 +80,7 @@ int block_device_discard(const struct block_device_opened *opened, uint64_t offs
                      ? ioctl(opened->fd, BLKDISCARD, range)
                      : fallocate(opened->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                                  (off_t)offset, (off_t)length);
-    return failed == 0 || errno == EOPNOTSUPP || errno == ENOTTY ? 0 : -errno;
+    return failed == 0 ? 0 : errno == ENOTTY ? -EOPNOTSUPP : -errno;
 }
 
 // --- what the device is ----------------------------------------------------------------------

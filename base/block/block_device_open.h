@@ -51,6 +51,6 @@ uint64_t block_device_size(const struct block_device_opened *opened);
 bool block_device_gains_cache(struct block_device_opened *opened);
 // Zeroes, by a block device itself. 0 or -errno.
 int block_device_zero(const struct block_device_opened *opened, uint64_t offset, uint64_t length);
-// A hint: 0 also where the device cannot do it.
+// 0 or -errno, which is -EOPNOTSUPP if the device takes no discards.
 int block_device_discard(const struct block_device_opened *opened, uint64_t offset,
                          uint64_t length);

@@ -45,6 +45,7 @@ struct discarder {
     struct trim_status trim;
     uint32_t trim_end; // the first group that is left out
     bool trim_stops;
+    bool trim_was_refused; // by a LUN that takes no discards
 };
 
 static int compare(const struct note *a, const struct note *b)
@@ -244,6 +245,12 @@ static int discard_gently(struct discarder *discarder, struct piece *piece,
 
 // --- what was noted --------------------------------------------------------------------------
 
+// Other LUNs of the volume may take the discards that one refuses.
+static bool allows_next_piece(int result)
+{
+    return result == 0 || result == -EAGAIN || result == -EOPNOTSUPP;
+}
+
 // The lock is asked for only where it is here anyway.
 static void discard_note(struct discarder *discarder, const struct note *note)
 {
@@ -254,7 +261,7 @@ static void discard_note(struct discarder *discarder, const struct note *note)
     piece.from = piece.from < first ? first : piece.from;
     piece.end = (note->last + 1) * UNIT_BLOCKS < end ? (note->last + 1) * UNIT_BLOCKS : end;
     int result = 0;
-    while ((result == 0 || result == -EAGAIN) && !discarder->is_stopped &&
+    while (allows_next_piece(result) && !discarder->is_stopped &&
            discarder->allocator->groups[note->group] != NULL)
         result = discard_gently(discarder, &piece, discard_piece, LOCK_TRY);
 }
@@ -350,14 +357,15 @@ static int trim_group(struct discarder *discarder, uint32_t number)
     if (spread_copy_is_place(g, piece.from))
         piece.from++;
     int result = allocator_map_learn(volume, number, 0);
-    while ((result == 0 || result == -EAGAIN) && trim_goes_on(discarder) &&
+    while (allows_next_piece(result) && trim_goes_on(discarder) &&
            !allocator_is_bad(volume->allocator, number)) {
         bool is_known = allocator_is_known(volume->allocator, number);
         result = discard_gently(discarder, &piece, is_known ? discard_piece : discard_unused, 0);
         if (result == 0)
             discarder->trim.block_count += piece.run.block_count;
+        discarder->trim_was_refused |= result == -EOPNOTSUPP;
     }
-    return result == -ENOENT ? 0 : result;
+    return result == -ENOENT || result == -EOPNOTSUPP ? 0 : result;
 }
 
 static void trim(void *argument)
@@ -370,10 +378,11 @@ static void trim(void *argument)
            result == 0 && trim_goes_on(discarder);
          status->group++)
         result = trim_group(discarder, status->group);
-    status->ended = result != 0                 ? result
-                    : volume_check(volume) != 0 ? volume_check(volume)
-                    : trim_goes_on(discarder)   ? 0
-                                                : -ECANCELED;
+    status->ended = result != 0                   ? result
+                    : volume_check(volume) != 0   ? volume_check(volume)
+                    : !trim_goes_on(discarder)    ? -ECANCELED
+                    : discarder->trim_was_refused ? -EOPNOTSUPP
+                                                  : 0;
     status->is_running = false;
     wait_queue_wake_all(volume->scheduler, &discarder->allocator->released);
 }
@@ -392,7 +401,7 @@ int trim_start_groups(struct volume *volume, uint32_t first, uint32_t end)
         return -EALREADY;
     discarder->trim = (struct trim_status){.is_running = true, .group = first};
     discarder->trim_end = end;
-    discarder->trim_stops = false;
+    discarder->trim_stops = discarder->trim_was_refused = false;
     coroutine_start(volume->scheduler, "trim", trim, discarder);
     return 0;
 }

@@ -39,10 +39,11 @@ struct trim_status {
     bool is_running;
     uint32_t group, group_count; // that it looks at
     uint64_t block_count;        // given back so far
-    int ended;                   // of this node's last trim; -ENODATA: there was none
+    // Of this node's last trim. -ENODATA: there was none. -EOPNOTSUPP: some LUN takes no discards.
+    int ended;
 };
 // Begins to give back all free space, also in groups that others use. 0; -EALREADY: one is under
-// way; -EROFS; -EOPNOTSUPP: the LUN takes no discards.
+// way; -EROFS.
 int trim_start(struct volume *volume);
 // The same for the groups from `first` to before `end`.
 int trim_start_groups(struct volume *volume, uint32_t first, uint32_t end);

@@ -126,7 +126,11 @@ int status_trim(struct volume *volume, struct json_object *arguments, struct jso
     json_add_number(result, "group_count", status.group_count);
     json_add_number(result, "bytes", status.block_count * BLOCK_BYTES);
     if (!status.is_running && status.ended != 0)
-        json_add_text(result, "ended_by", error_text(status.ended));
+        json_add_text(
+            result, "ended_by",
+            status.ended == -EOPNOTSUPP
+                ? "a LUN of the volume, or a layer above it, takes no discards (see lunfs info)"
+                : error_text(status.ended));
     return error == -EALREADY ? 0 : error;
 }
 

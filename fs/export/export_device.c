@@ -62,6 +62,13 @@ static int make_zeros(const struct export_device *device, const struct virtio_bl
     return -errno;
 }
 
+// For a guest it is a hint.
+static int discard(const struct export_device *device, uint64_t offset, uint64_t length)
+{
+    int result = block_device_discard(&device->opened, offset, length);
+    return result == -EOPNOTSUPP ? 0 : result;
+}
+
 static int64_t run(const struct export_device *device, const struct export_request *request)
 {
     const struct virtio_block_request *block = &request->block;
@@ -76,7 +83,7 @@ static int64_t run(const struct export_device *device, const struct export_reque
     else if (block->kind == VIRTIO_BLOCK_FLUSH)
         return block_device_sync(fd);
     else if (block->length > 0 && block->kind == VIRTIO_BLOCK_DISCARD)
-        return block_device_discard(&device->opened, offset, block->length);
+        return discard(device, offset, block->length);
     else if (block->length > 0)
         return make_zeros(device, block);
     return result < 0 ? result : (int64_t)request->step_bytes;

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The evidence for a member's grace period (rule 57): whether its heartbeat still moves on the LUN.
+#include <sys/param.h>
+
 #include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
@@ -22,15 +24,32 @@ static uint32_t count_that_proves_life(const struct cluster *cluster, uint32_t s
 
 // After an outage of this node's LUN, a silent member is probably still in the same outage. One
 // that has beaten since it left the group did not leave by dying, and may be slow or without a
-// path. One that reports a stall over the lock links is alive too.
+// path. Both excuses end when this node has had the LUN for a while and has seen no heartbeat
+// (rule 145), or a site that fails together with its half of a mirrored array would be waited for
+// during the whole grace period:
+//
+//   seconds    0           3             12                               57
+//   LUN        pauses ────────────────── returns
+//   n2         dies        leaves group
+//   n1         reads wait  grace begins  reads: no heartbeat of n2 ... ── fences n2
+//   n2, alive  writes wait               its paths return within 30 s: beats, and keeps its grace
+//
+// A member that reports a stall over the lock links is alive for as long as it does.
 static bool silence_is_excused(const struct cluster *cluster, const struct cluster_peer *peer,
-                               uint32_t change_count)
+                               const struct heartbeat_slot_info *info)
 {
+    const uint64_t path_return_ns = 45ull * 1000000000;
     bool is_awaited = (cluster->awaited_slots >> peer->node.slot & 1) != 0;
     if (SABOTAGE(stall_ends_network_grace))
         return false;
-    return change_count < peer->count_after_outage || cluster_stall_is_reported(cluster, peer) ||
-           (is_awaited && change_count >= peer->count_after_leaving);
+    if (cluster_stall_is_reported(cluster, peer))
+        return true;
+    uint64_t read_ns = info->changed_ns + info->silent_ns;
+    if (read_ns >=
+        MAX(cluster->outage_ended_ns, info->changed_ns) + MAX(path_return_ns, info->lease.lease_ns))
+        return false;
+    return info->change_count < peer->count_after_outage ||
+           (is_awaited && info->change_count >= peer->count_after_leaving);
 }
 
 static bool is_beating(struct cluster *cluster, const struct membership_member *member)
@@ -44,7 +63,7 @@ static bool is_beating(struct cluster *cluster, const struct membership_member *
         return false;
     const struct cluster_peer *peer =
         cluster_peer_find(cluster, member->node_id, member->incarnation);
-    if (peer != NULL && silence_is_excused(cluster, peer, info.change_count))
+    if (peer != NULL && silence_is_excused(cluster, peer, &info))
         return true;
     return info.silent_ns < silence_limit_ns((uint64_t)info.sighting.beat_ms * 1000000);
 }
@@ -66,8 +85,9 @@ void cluster_grace_observe(struct cluster *cluster)
     cluster_event(cluster, &event);
 }
 
-static void note_outage(struct cluster *cluster)
+static void note_outage(struct cluster *cluster, uint64_t now_ns)
 {
+    cluster->outage_ended_ns = now_ns;
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
         struct cluster_peer *peer = &cluster->peers[i];
         peer->count_after_outage = count_that_proves_life(cluster, peer->node.slot);
@@ -80,7 +100,7 @@ void cluster_grace_note_progress(struct cluster *cluster)
     uint64_t limit_ns = silence_limit_ns(cluster->config.lease.beat_ns);
     if (cluster->has_view && cluster->presence != NULL &&
         now_ns > cluster->lun_answered_ns + limit_ns)
-        note_outage(cluster);
+        note_outage(cluster, now_ns);
     cluster->lun_answered_ns = now_ns;
 }
 

@@ -143,10 +143,11 @@ struct cluster {
     bool is_paused;       // rule 56
     bool has_lost_quorum; // and has not run since
     uint64_t lun_answered_ns;
-    uint64_t beating_slots; // as last reported to the membership machine
-    uint64_t awaited_slots; // as last logged
-    bool checks_mailbox;    // a resume waits for our mailbox and for a look at all slots
-    bool mailbox_is_clean;  // ... no more for the mailbox
+    uint64_t outage_ended_ns; // of this node's last outage of the LUN
+    uint64_t beating_slots;   // as last reported to the membership machine
+    uint64_t awaited_slots;   // as last logged
+    bool checks_mailbox;      // a resume waits for our mailbox and for a look at all slots
+    bool mailbox_is_clean;    // ... no more for the mailbox
     uint64_t mailbox_round_wanted;
     uint64_t mailbox_clean_ns;
     bool looks_for_slots;     // a look at the superblock is under way

@@ -515,6 +515,11 @@ tests/unit/test_cluster_watch_SOURCES   := tests/unit/fs/cluster/test_cluster_wa
 tests/unit/test_cluster_watch_LIBRARIES := base
 tests/unit/test_cluster_watch_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_cluster_grace
+tests/unit/test_cluster_grace_SOURCES   := tests/unit/fs/cluster/test_cluster_grace.c fs/cluster/cluster_grace.c
+tests/unit/test_cluster_grace_LIBRARIES := base
+tests/unit/test_cluster_grace_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_cluster_strangers
 tests/unit/test_cluster_strangers_SOURCES   := tests/unit/fs/cluster/test_cluster_strangers.c fs/cluster/cluster_strangers.c
 tests/unit/test_cluster_strangers_LIBRARIES := base

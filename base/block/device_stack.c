@@ -260,17 +260,24 @@ static long walk_device(struct walk *walk, const char *directory, int depth, boo
                                             : timeout_tally_add_disk(&walk->tally, node.directory));
 }
 
+static uint64_t read_size(const char *directory, const char *name)
+{
+    long bytes = sysfs_read_number(directory, name, 0);
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
 static long walk_top(struct walk *walk, dev_t device)
 {
-    char directory[PATH_MAX];
+    char directory[PATH_MAX], queue[PATH_MAX];
     struct device_stack *stack = walk->stack;
     sysfs_block_directory(directory, walk->source->sys, device);
     struct found_lun lun = find_lun(walk->source, directory, 0);
     stack->lun = lun.number;
     text_copy(stack->lun_name, sizeof(stack->lun_name), lun.name);
-    const char *limit = sysfs_has(directory, "partition") ? "../queue/discard_max_bytes"
-                                                          : "queue/discard_max_bytes";
-    stack->passes_discards = sysfs_read_number(directory, limit, 0) > 0;
+    sysfs_join(queue, directory, sysfs_has(directory, "partition") ? "../queue" : "queue");
+    stack->passes_discards = sysfs_read_number(queue, "discard_max_bytes", 0) > 0;
+    stack->discard_page_bytes = read_size(queue, "discard_granularity");
+    stack->discard_page_offset = read_size(directory, "discard_alignment");
     return walk_device(walk, directory, 0, true);
 }
 

@@ -46,6 +46,8 @@ struct device_stack {
     dev_t lun;
     char lun_name[32]; // the kernel's
     bool passes_discards;
+    // The array frees space in pages of this size, the first of which begins at this offset.
+    uint64_t discard_page_bytes, discard_page_offset;
     enum stack_flushes flushes;
     struct device_timeouts timeouts;
     char culprit[96]; // unless it is shared, the topmost layer to blame: "DRBD drbd1"

@@ -62,6 +62,9 @@ static bool verify_path(struct trial *trial, const struct subject_path *path)
     bool is_blank = true;
     for (uint64_t at = 0; is_blank && at < region_offset(trial->options.host_count); at += MIB)
         is_blank = verify_range(trial, path, MIB, at);
+    for (uint64_t at = trial->lun.page_area.begin; is_blank && at < trial->lun.page_area.end;
+         at += MIB)
+        is_blank = verify_range(trial, path, MIB, at);
     for (unsigned i = 0; is_blank && i < count; i++)
         is_blank = verify_range(trial, path, BLOCK_BYTES, far[i]);
     return is_blank && verify_range(trial, path, MIB, far[count - 1] - MIB);
@@ -165,6 +168,9 @@ bool blank_restore(struct trial *trial, unsigned host_count)
     bool is_blank = true;
     for (unsigned i = far_offsets(whole->device.size_bytes, far); is_blank && i-- > 0;)
         is_blank = restore_range(trial, whole, BLOCK_BYTES, far[i]);
+    for (uint64_t at = trial->lun.page_area.begin; is_blank && at < trial->lun.page_area.end;
+         at += MIB)
+        is_blank = restore_range(trial, whole, MIB, at);
     for (uint64_t at = region_offset(host_count) - MIB; is_blank && at >= BOARD_OFFSET; at -= MIB)
         is_blank = restore_range(trial, whole, MIB, at);
     subject_transfer(whole, TRANSFER_FLUSH, NULL, 0, 0); // has a check of its own

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each kind of command does what it says, to the range that it names. One host sends it, and
 // another reads the result.
+#include <sys/param.h>
+
 #include "base/random.h"
 #include "fs/qualify/board.h"
 #include "fs/qualify/checks.h"
@@ -61,10 +63,17 @@ static struct gap choose_gap(unsigned round)
     return (struct gap){before * BLOCK_BYTES, BULK_BYTES - after * BLOCK_BYTES};
 }
 
+static const char spilled[] = "data outside the range was changed";
+
+static const char *complaint_of(enum transfer kind)
+{
+    return kind == TRANSFER_ZERO ? "a zeroed range still holds data"
+                                 : "a discard destroyed a later write";
+}
+
 // Linux may refuse both commands on a path that a map holds. They then go to the map.
 static void clear_gap(struct trial *trial, unsigned round, enum transfer kind)
 {
-    static const char spilled[] = "data outside the range was changed";
     const struct subject_path *path = subject_disk(&trial->lun, round);
     uint64_t own = region_offset(trial->rank), other = region_offset(trial_neighbor(trial));
     uint64_t version = trial_version(trial), inside = kind == TRANSFER_ZERO ? 0 : version + 1;
@@ -86,26 +95,108 @@ static void clear_gap(struct trial *trial, unsigned round, enum transfer kind)
     board_step(trial, 0);
     trial_expect(trial, path, gap.begin, other, version, spilled);
     trial_expect(trial, path, BULK_BYTES - gap.end, other + gap.end, version, spilled);
-    trial_expect(trial, path, length, other + gap.begin, inside,
-                 kind == TRANSFER_ZERO ? "a zeroed range still holds data"
-                                       : "a discard destroyed a later write");
+    trial_expect(trial, path, length, other + gap.begin, inside, complaint_of(kind));
+}
+
+// --- whole pages of a thin array ---------------------------------------------------------------
+
+// A step after so many bytes shows the other hosts that this one is not silent.
+enum { STEP_BYTES = 8 * BULK_BYTES };
+
+// The first host writes, also after an interruption, because discarded blocks may read as anything.
+static void put_range(struct trial *trial, uint64_t begin, uint64_t end, uint64_t version)
+{
+    for (uint64_t at = begin; at < end; at += BULK_BYTES) {
+        size_t length = MIN(end - at, (uint64_t)BULK_BYTES);
+        if (trial->rank == 0) {
+            pattern_fill(trial->buffer, length, at, version);
+            if (trial_try(trial, &trial->lun.whole, TRANSFER_WRITE, trial->buffer, length, at) != 0)
+                trial_io(trial, &trial->lun.whole, TRANSFER_WRITE, length, at);
+        }
+        if ((at - begin) % STEP_BYTES == STEP_BYTES - BULK_BYTES)
+            board_step(trial, 0);
+    }
+}
+
+// The last host reads.
+static void expect_range(struct trial *trial, uint64_t begin, uint64_t end, uint64_t version,
+                         const char *complaint)
+{
+    for (uint64_t at = begin; at < end; at += BULK_BYTES) {
+        if (trial->rank == trial->options.host_count - 1)
+            trial_expect(trial, &trial->lun.whole, MIN(end - at, (uint64_t)BULK_BYTES), at, version,
+                         complaint);
+        if ((at - begin) % STEP_BYTES == STEP_BYTES - BULK_BYTES)
+            board_step(trial, 0);
+    }
+}
+
+// An array may ignore parts of pages, and treat whole ones in another way.
+static void clear_page(struct trial *trial, enum transfer kind)
+{
+    const struct page_area *area = &trial->lun.page_area;
+    uint64_t version = trial_version(trial), inside = kind == TRANSFER_ZERO ? 0 : version + 1;
+    put_range(trial, area->begin, area->end, version);
+    if (!board_step(trial, 0))
+        return;
+    if (trial->rank == 0)
+        trial_io(trial, &trial->lun.whole, kind, area->gap_end - area->gap_begin, area->gap_begin);
+    if (kind == TRANSFER_DISCARD) {
+        put_range(trial, area->gap_begin, area->gap_end, inside);
+        trial_pause(trial, trial->settle_ms);
+    }
+    board_step(trial, 0);
+    expect_range(trial, area->begin, area->gap_begin, version, spilled);
+    expect_range(trial, area->gap_end, area->end, version, spilled);
+    expect_range(trial, area->gap_begin, area->gap_end, inside, complaint_of(kind));
+}
+
+// False if the array has pages, and none could be covered.
+static bool clear_gaps_and_page(struct trial *trial, enum transfer kind)
+{
+    const struct page_area *area = &trial->lun.page_area;
+    for (unsigned round = 0; board_repeats(trial, round); round++)
+        clear_gap(trial, round, kind);
+    if (board_max(trial, trial->lun.page_bytes) <= BLOCK_BYTES)
+        return true;
+    if (!board_agrees(trial, area->gap_begin) || !board_agrees(trial, area->gap_end) ||
+        area->end == 0)
+        return false;
+    if (board_is_well(trial))
+        clear_page(trial, kind);
+    return true;
+}
+
+static void report_untested_page(struct trial *trial)
+{
+    TEXT(size, 32);
+    text_add_size(&size, trial->lun.page_bytes);
+    trial_find(trial, OUTCOME_WARNING,
+               "not exercised on a whole page of the array (%s): that needs pages of at most %d "
+               "MiB, alike on all hosts, and a LUN of 64 MiB plus three pages",
+               size.bytes, PAGE_BYTES_MAX / MIB);
 }
 
 void qualify_zeroes(struct trial *trial)
 {
-    for (unsigned round = 0; board_repeats(trial, round); round++)
-        clear_gap(trial, round, TRANSFER_ZERO);
+    if (!clear_gaps_and_page(trial, TRANSFER_ZERO))
+        report_untested_page(trial);
     trial_find(trial, OUTCOME_PASSED, "exactly the zeroed ranges read as zeroes%s",
                trial->lun.whole.device.makes_zeros ? "" : "; the host has to write them");
 }
 
 void qualify_discard(struct trial *trial)
 {
+    TEXT(size, 32);
     if (board_max(trial, trial->lun.whole.device.takes_discards) == 0) {
         trial_find(trial, OUTCOME_SKIPPED, "the LUN takes no discards, so lunfs sends none");
         return;
     }
-    for (unsigned round = 0; board_repeats(trial, round); round++)
-        clear_gap(trial, round, TRANSFER_DISCARD);
-    trial_find(trial, OUTCOME_PASSED, "discards changed neither adjacent data nor later writes");
+    if (!clear_gaps_and_page(trial, TRANSFER_DISCARD))
+        report_untested_page(trial);
+    text_add_size(&size, trial->lun.page_bytes);
+    trial_find(trial, OUTCOME_PASSED,
+               "discards changed neither adjacent data nor later writes, with the page size of %s "
+               "that the LUN reports",
+               size.bytes);
 }

@@ -28,6 +28,8 @@ static bool choose_options(const struct trial *trial, struct text *options)
         text_add(options, ",lease=%llus", (unsigned long long)qualify_lease_ms(trial) / 1000);
     if (trial->stall_ms_max > MOUNT_STALL_GRACE_MS_DEFAULT)
         text_add(options, ",stall-grace=%llus", (unsigned long long)trial->stall_ms_max * 2 / 1000);
+    if (trial_finding(trial, QUALIFY_DISCARD, NULL)->outcome == OUTCOME_WARNING)
+        text_add(options, ",nodiscard"); // they were not exercised
     return !can_fence || options->length > length;
 }
 
@@ -134,6 +136,11 @@ static void add_untested(struct json_object *lines, const struct trial *trial)
     add_line(
         lines,
         "that the array drops a command which the host has timed out, as fencing by lease assumes");
+    if (trial->lun.whole.device.takes_discards)
+        add_line(lines,
+                 "discards of larger pages than the LUN reports, and discards that take "
+                 "effect over %.1f s late",
+                 (double)trial->settle_ms / 1000);
     if (trial->has_reservations)
         add_line(lines,
                  "a fence while the victim's connection is closing, and writes that land over %.1f "

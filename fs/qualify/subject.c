@@ -120,7 +120,11 @@ static void describe(struct subject *lun, const struct lun_paths *found)
     read_wwid(disk, lun->wwid);
     lun->is_nvme = strncmp(disk, "nvme", strlen("nvme")) == 0;
     lun->transport = transports[found->paths[0].transport];
-    lun->timeouts = device_stack_read(lun->whole.device.fd).timeouts;
+    struct device_stack stack = device_stack_read(lun->whole.device.fd);
+    lun->timeouts = stack.timeouts;
+    lun->page_bytes = stack.passes_discards ? stack.discard_page_bytes : 0;
+    lun->page_area =
+        page_area_of(lun->whole.device.size_bytes, lun->page_bytes, stack.discard_page_offset);
 }
 
 static bool has_one_wwid(const struct subject *lun, const struct lun_paths *found, struct text *why)

@@ -6,6 +6,7 @@
 #include "base/block/device_stack.h"
 #include "fs/doctor/host_file.h"
 #include "fs/doctor/lun_paths.h"
+#include "fs/qualify/layout.h"
 
 enum transfer {
     TRANSFER_READ,
@@ -36,6 +37,8 @@ struct subject {
     const char *transport;
     bool is_nvme;
     struct device_timeouts timeouts;
+    uint64_t page_bytes; // in which the array frees space; 0 if it takes no discards
+    struct page_area page_area;
 };
 
 // Sends no I/O. False with a sentence if it is no whole LUN, is too small, is in use on this host,

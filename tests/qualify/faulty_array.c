@@ -33,7 +33,7 @@ int array_write(int fd, const void *buffer, size_t length,
                 uint64_t offset) __asm__("__wrap_block_device_pwrite");
 int array_flush(int fd) __asm__("__wrap_block_device_sync");
 
-enum { HOSTS = 7, GOOD = 0, CONFLICT = 0x18, QUEUED_BYTES = 65536, GRAIN = 65536 };
+enum { HOSTS = 7, GOOD = 0, CONFLICT = 0x18, QUEUED_BYTES = 65536, GRAIN = 65536, PAGE = 4 << 20 };
 
 static struct {
     // The tests read and write the first 64 bytes.
@@ -291,5 +291,11 @@ int array_ioctl(int fd, unsigned long request, void *argument)
         range[0] -= range[0] % GRAIN;
     if (request == BLKDISCARD && has("late-discard"))
         memcpy(late_discard, range, sizeof(late_discard));
+    if (request == BLKDISCARD && has("late-page-discard")) {
+        uint64_t first = (range[0] + PAGE - 1) / PAGE, end = (range[0] + range[1]) / PAGE;
+        late_discard[0] = first * PAGE;
+        late_discard[1] = first < end ? (end - first) * PAGE : 0;
+        return 0;
+    }
     return real_ioctl(fd, request, argument);
 }

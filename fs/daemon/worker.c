@@ -408,6 +408,12 @@ static int join_cluster(struct worker *worker)
         .node_named = node_named,
         .query_received = query_received,
     };
+    if (config.reservations != worker->context->options->reservations &&
+        worker->context->device->stack.lun != 0)
+        log_warning(&worker->log.log,
+                    "%s: no persistent reservation: another device of the volume is not a whole "
+                    "LUN (see lunfs info)",
+                    worker->context->device->path);
     worker->cluster = cluster_new(&config);
     worker->status.cluster = worker->cluster; // whoever waits may ask what for
     return cluster_join(worker->cluster);

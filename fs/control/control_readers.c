@@ -28,6 +28,7 @@ static const struct {
     {"events", READER_ALLOWED_MAY_WAIT},
     {"query", READER_ALLOWED_MAY_WAIT},
     {"df", READER_ALLOWED_MAY_WAIT},
+    {"freeing", READER_ALLOWED_MAY_WAIT},
     {"stat", READER_ALLOWED_MAY_WAIT},
     {"upgrade-state", READER_ALLOWED_MAY_WAIT},
     {"quota-state", READER_ALLOWED_MAY_WAIT},

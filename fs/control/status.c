@@ -40,6 +40,7 @@
 #include "fs/protocol/fenced_json.h"
 #include "fs/protocol/log_daemon.h"
 #include "fs/protocol/mount_options.h"
+#include "fs/query/space_query.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/gated_device.h"
 #include "fs/volume/lost_data.h"
@@ -433,6 +434,12 @@ static int handle_df(struct status_source *source, struct json_object *arguments
     return 0;
 }
 
+static int handle_thick(struct status_source *source, struct json_object *arguments,
+                        struct json_object *result, const char **why)
+{
+    return space_query_thick(source->volume, arguments, result, why);
+}
+
 static int handle_stat(struct status_source *source, struct json_object *arguments,
                        struct json_object *result, const char **why)
 {
@@ -687,6 +694,8 @@ static const struct {
     {"event-post", status_event_post, NEEDS_NOTHING},
     {"query", status_query, NEEDS_VOLUME},
     {"df", handle_df, NEEDS_VOLUME},
+    {"freeing", status_query_freeing, NEEDS_VOLUME},
+    {"thick", handle_thick, NEEDS_VOLUME},
     {"stat", handle_stat, NEEDS_VOLUME},
     {"fence", handle_fence, NEEDS_NOTHING},
     {"fence-confirm", handle_fence_confirm, NEEDS_NOTHING},

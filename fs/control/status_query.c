@@ -24,6 +24,8 @@
 #include "fs/protocol/promises/abilities.h"
 #include "fs/query/process_usage.h"
 #include "fs/query/query_exchange.h"
+#include "fs/query/space_estimate.h"
+#include "fs/query/space_query.h"
 #include "fs/query/stats_history.h"
 #include "fs/volume/volume.h"
 
@@ -182,6 +184,17 @@ static char *answer_abilities(struct status_source *source, struct status_querie
     return to_text(source, answer);
 }
 
+static char *answer_freeing(struct status_source *source, struct status_queries *queries)
+{
+    struct json_object *answer = json_object_new_object();
+    struct space_freeing sum = {};
+    (void)queries;
+    space_query_count_freeing(source->volume, UINT64_C(1) << source->volume->slot, &sum);
+    space_query_add_freeing(answer, &sum);
+    json_add_number(answer, "slot", source->volume->slot);
+    return to_text(source, answer);
+}
+
 // A question's index is its number on the wire: add new ones at the end.
 static const struct {
     const char *name;
@@ -189,8 +202,10 @@ static const struct {
 } questions[] = {
     {"stats", answer_stats},     {"holders", answer_holders},   {"activity", answer_activity},
     {"history", answer_history}, {"exported", answer_exported}, {"abilities", answer_abilities},
+    {"freeing", answer_freeing},
 };
-enum { QUESTION_EXPORTED = 4, QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
+enum { QUESTION_EXPORTED = 4, QUESTION_FREEING = 6 };
+enum { QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
 _Static_assert((int)QUESTION_COUNT <= (int)QUERY_QUESTIONS_MAX, "too many questions");
 
 static char *produce(void *context, unsigned question)
@@ -279,6 +294,9 @@ static uint32_t list_members(struct json_object *view, struct dlm_node members[D
     return has_self ? count : 0;
 }
 
+static const char not_a_member[] =
+    "this node is not a member of the cluster now: `lunfs nodes` shows why";
+
 static unsigned find_question(struct json_object *arguments)
 {
     const char *name = json_text_or(arguments, "question", NULL);
@@ -295,14 +313,15 @@ int status_query(struct status_source *source, struct json_object *arguments,
     struct dlm_node members[DLM_NODES_MAX];
     unsigned question = find_question(arguments);
     if (question == QUESTION_COUNT) {
-        *why = "invalid question: use stats, history, holders, activity, exported or abilities";
+        *why = "invalid question: use stats, history, holders, activity, exported, abilities or "
+               "freeing";
         return -EINVAL;
     }
     struct json_object *view = result_of(source, "nodes");
     uint32_t member_count = list_members(view, members);
     if (member_count == 0) {
         json_object_put(view);
-        *why = "this node is not a member of the cluster now: `lunfs nodes` shows why";
+        *why = not_a_member;
         return -EAGAIN;
     }
     struct query_round *round =
@@ -311,6 +330,39 @@ int status_query(struct status_source *source, struct json_object *arguments,
     json_object_object_add(result, "why", json_object_get(json_object_object_get(view, "why")));
     query_round_release(round);
     json_object_put(view);
+    return 0;
+}
+
+// A member's latest changes are only in its cache and its journal, so it counts its own list. The
+// other lists are read from the LUN.
+int status_query_freeing(struct status_source *source, struct json_object *arguments,
+                         struct json_object *result, const char **why)
+{
+    struct dlm_node members[DLM_NODES_MAX];
+    struct space_freeing sum = {};
+    uint64_t counted_slots = 0;
+    (void)arguments;
+    CLEANUP_JSON struct json_object *view = result_of(source, "nodes");
+    uint32_t count = list_members(view, members);
+    if (count == 0) {
+        *why = not_a_member;
+        return -EAGAIN;
+    }
+    struct query_round *round =
+        query_exchange_ask(source->queries->exchange, QUESTION_FREEING, members, count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct query_reply *reply = query_round_find(round, members[i]);
+        CLEANUP_JSON struct json_object *answer =
+            reply != NULL && reply->error == 0 ? json_tokener_parse(reply->text) : NULL;
+        sum.is_partial |= answer == NULL;
+        if (answer == NULL)
+            continue;
+        counted_slots |= UINT64_C(1) << json_number(answer, "slot") % FORMAT_SLOT_COUNT_MAX;
+        space_query_take_freeing(answer, &sum);
+    }
+    query_round_release(round);
+    space_query_count_freeing(source->volume, ~counted_slots, &sum);
+    space_query_add_freeing(result, &sum);
     return 0;
 }
 

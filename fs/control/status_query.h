@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The control command `query`: puts one read-only question to all nodes of the volume
-// (fs/query/query_exchange.h), and answers the questions of other nodes. No answer waits for the
-// LUN or a lock. Metadata thread only.
+// (fs/query/query_exchange.h), and answers the questions of other nodes. No answer waits for a
+// lock, and only that to "freeing" for the LUN. Metadata thread only.
 //
 //   query {"question": "stats"}  ->  "nodes": [{"node", "node_id", "state", "self",
 //                                               "answer": object or null, "problem": text or null}]
@@ -29,3 +29,6 @@ void status_queries_receive(struct status_source *source, struct dlm_node from,
 
 int status_query(struct status_source *source, struct json_object *arguments,
                  struct json_object *result, const char **why);
+// The control command `freeing`: what is still to be freed on the whole volume (space_query.h).
+int status_query_freeing(struct status_source *source, struct json_object *arguments,
+                         struct json_object *result, const char **why);

@@ -17,6 +17,8 @@
 #include "fs/files/live_inode.h"
 #include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
+#include "fs/query/space_estimate.h"
+#include "fs/query/space_query.h"
 #include "tests/sim/mutation/unit_hunt.h"
 #include "tests/sim/node/handoff_world.h"
 #include "tests/sim/node/ring2_fsck.h"
@@ -34,6 +36,7 @@ struct trial {
     uint64_t empty_free_count;   // of the volume
     uint64_t requests;           // while the other party waited
     uint64_t midway, in_the_end; // blocks in use
+    struct space_freeing freeing;
     bool is_done;
 };
 
@@ -420,6 +423,72 @@ static void test_discarded_blocks_come_back_after_a_power_cut(void **state)
     scheduler_free(scheduler);
 }
 
+// --- what is still to be freed (rule 139) --------------------------------------------------------
+
+// A's work has stopped. It counts from its cache, and B from the LUN once that has everything.
+static void count_freeing(struct trial *t)
+{
+    struct space_freeing own = {};
+    inode_table_stop(volume_of(t, A)->inodes);
+    space_query_count_freeing(volume_of(t, A), 1 << A, &own);
+    handoff_sleep(t->w, 70 * SECOND_NS);
+    t->midway = used_count(t, A);
+    struct handoff_costs before = handoff_costs_now(t->w);
+    space_query_count_freeing(volume_of(t, B), UINT64_MAX, &t->freeing);
+    struct handoff_costs costs = handoff_costs_since(t->w, before);
+    t->requests = costs.reads;
+    t->is_done = costs.messages == 0 && !own.is_partial && !t->freeing.is_partial &&
+                 own.blocks.block_count == t->freeing.blocks.block_count;
+    volume_of(t, B)->member_slots = volume_of(t, C)->member_slots = 1 << B | 1 << C;
+}
+
+static void count_in_a_deletion(void *argument)
+{
+    struct trial *t = argument;
+    make_disk(t, DISK, EXTENTS, false);
+    handoff_unlink(t->w, A, DISK);
+    await_reads(t, 20);
+    count_freeing(t);
+}
+
+// The inode's block count no longer has a map that is dying.
+static void count_in_a_deletion_of_a_map_tree(void *argument)
+{
+    struct trial *t = argument;
+    make_disk(t, DISK, EXTENTS, true);
+    take_snapshot(t, C, SNAPSHOT);
+    handoff_unlink(t->w, C, SNAPSHOT);
+    operation_reclaim(volume_of(t, C));
+    handoff_unlink(t->w, A, DISK);
+    await_reads(t, 40);
+    count_freeing(t);
+}
+
+static void count_after_a_discard(void *argument)
+{
+    struct trial *t = argument;
+    handoff_close(t->w, A, discard_disk(t));
+    count_freeing(t);
+}
+
+static void test_what_is_still_to_be_freed_is_counted_without_locks(void **state)
+{
+    (void)state;
+    void (*const bodies[])(void *) = {count_in_a_deletion, count_in_a_deletion_of_a_map_tree,
+                                      count_after_a_discard};
+    for (size_t i = 0; i < sizeof(bodies) / sizeof(bodies[0]); i++) {
+        struct trial t = {0};
+        begin(&t, bodies[i]);
+        end(&t);
+        assert_true(t.is_done);
+        assert_in_range(t.requests, 1, 200);
+        assert_in_range(t.midway, SHARED_EXTENTS / 2, 2 * EXTENTS);
+        assert_in_range(t.freeing.blocks.block_count, t.midway * 8 / 10, t.midway * 12 / 10);
+        assert_int_equal(t.freeing.blocks.shared_count, 0);
+        assert_int_equal(t.freeing.file_count, 1);
+    }
+}
+
 static int run_unit_tests(void)
 {
     const struct CMUnitTest tests[] = {
@@ -430,6 +499,7 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_another_node_ends_the_deletion_of_one_that_left),
         cmocka_unit_test(test_discarded_blocks_come_back),
         cmocka_unit_test(test_discarded_blocks_come_back_after_a_power_cut),
+        cmocka_unit_test(test_what_is_still_to_be_freed_is_counted_without_locks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "fs/client/tool_lost_data.h"
 #include "fs/client/tool_promised.h"
+#include "fs/client/tool_thick.h"
 #include "fs/doctor/check.h"
 #include "fs/protocol/control_client.h"
 
@@ -102,6 +103,50 @@ static void check_overcommitted(const struct host_facts *host, const struct volu
         check_finding(CHECK_SKIPPED, "cannot examine all files: %s", strerror(-result));
     else
         report_provisioned(space);
+}
+
+// It is a warning well before the volume is full: once these disks alone could fill it, or it is
+// tight.
+static void report_thick(struct json_object *space)
+{
+    unsigned count = json_count(space, "unguaranteed_files");
+    uint64_t needed = 0;
+    for (unsigned i = 0; i < count; i++)
+        needed += json_number(json_element(space, "unguaranteed_files", i), "shared_bytes");
+    bool is_short =
+        needed > json_number(space, "available_bytes") || percent_used(space) >= PERCENT_TIGHT;
+    for (unsigned i = 0; i < count && i < NAMED_MAX; i++) {
+        TEXT(line, PATH_MAX + 256);
+        tool_thick_to_text(json_element(space, "unguaranteed_files", i), &line);
+        check_finding(is_short ? CHECK_WARNING : CHECK_NOTE, "%s", line.bytes);
+    }
+    if (count > NAMED_MAX)
+        check_finding(is_short ? CHECK_WARNING : CHECK_NOTE,
+                      "%u more thick disks are not guaranteed", count - NAMED_MAX);
+    TEXT(size, 32);
+    text_add_size(&size, needed);
+    if (count > 0)
+        check_remedy("Keep %s free, or delete their snapshots and clones.", size.bytes);
+}
+
+static void check_thick(const struct host_facts *host, const struct volume_facts *volume)
+{
+    struct json_object *space = get_space(volume);
+    TEXT(why, PATH_MAX + 512);
+    (void)host;
+    if (space == NULL)
+        return;
+    if (geteuid() != 0) {
+        check_denied();
+    } else if (!can_walk(volume)) {
+        check_finding(CHECK_SKIPPED, "files are not examined while the cluster is waiting");
+    } else {
+        int result = tool_thick_add(space, volume->directory, json_text(volume->answers, "socket"),
+                                    SEARCH_MS, &why);
+        report_thick(space);
+        if (result != 0)
+            check_finding(CHECK_SKIPPED, "%s", why.bytes);
+    }
 }
 
 // False: the daemon cannot tell, and the check is skipped.
@@ -207,6 +252,8 @@ const struct check space_checks[] = {
     {"space.full", "The volume is less than 90% full", FOR_MOUNT | NEEDS_INFO, check_full},
     {"space.overcommitted", "The volume can hold its thin files at their full size",
      FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_overcommitted},
+    {"space.thick", "No thick disk depends on free space", FOR_MOUNT | NEEDS_INFO | NEEDS_NODES,
+     check_thick},
     {"space.fragmented", "No disk would gain much from lunfs defrag",
      FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_fragmented},
     {"space.damage", "The volume is not marked as damaged", FOR_VOLUME | NEEDS_INFO, check_damage},

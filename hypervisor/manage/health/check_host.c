@@ -270,4 +270,8 @@ void check_files(struct json_object *report, const char *host)
                   CHILD_ARGUMENTS("lunfs", "doctor", "--json", "--all",
                                   "--only=space.overcommitted", "--only=space.fragmented"));
     judge_doctor(report, host, result, LEVEL_NOTE);
+    CLEANUP_JSON struct json_object *thick =
+        facts_ask(report, host, "the thick disks",
+                  CHILD_ARGUMENTS("lunfs", "doctor", "--json", "--all", "--only=space.thick"));
+    judge_doctor(report, host, thick, LEVEL_WARNING);
 }

@@ -2,9 +2,10 @@
 // Routes that stay quick with thousands of VMs.
 #include "hypervisor/web/api/route_table.h"
 
-// The two checks that look at every file.
+// The checks that look at every file.
 #define WALKING_CHECKS(option)                                                                     \
-    " --" option "=space.overcommitted --" option "=space.fragmented --" option "=exports.owners"
+    " --" option "=space.overcommitted --" option "=space.thick --" option                         \
+    "=space.fragmented --" option "=exports.owners"
 
 const struct route routes_inventory[] = {
     {ROUTE("GET", "/inventory", "getInventory", VIEWER, INVENTORY),

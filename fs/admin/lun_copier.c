@@ -149,7 +149,7 @@ int lun_copier_copy(struct lun_copier *copier, uint64_t block, uint64_t count)
         piece.block += piece.count;
         count -= piece.count;
     }
-    if (result != 0 && result != -ESTALE)
+    if (result != 0 && result != -ESTALE && !medium_is_suspected(result))
         fail(copier, result);
     copier->copy_count--;
     wait_queue_wake_all(copier->volume->scheduler, &copier->idle);
@@ -170,8 +170,9 @@ static void copy_written(struct lun_copier *copier, uint64_t block, uint64_t end
     for (uint64_t count; block < end && goes_on(copier); block += count) {
         count = end - block;
         uint64_t place = lun_tables_resolve(&copier->volume->lun_tables, block, &count);
-        if (place != 0)
-            lun_copier_copy(copier, place, count);
+        int result = place != 0 ? lun_copier_copy(copier, place, count) : 0;
+        if (medium_is_suspected(result))
+            fail(copier, result);
     }
 }
 

@@ -27,8 +27,8 @@ void lun_copier_free(struct lun_copier *copier);
 // volume->move was set: copies what is noted until it is not any more. Does not wait.
 void lun_copier_start(struct lun_copier *copier);
 
-// Copies blocks that may differ, whoever wrote them. 0; -ESTALE: the move is over; or an error.
-// Waits.
+// Copies blocks that may differ, whoever wrote them. 0; -ESTALE: the move is over; or an error,
+// with which the copier has failed unless it is a medium error. Waits.
 int lun_copier_copy(struct lun_copier *copier, uint64_t block, uint64_t count);
 // Where the volume's `block` is copied to. 0: it is not, for it stands on another LUN, or falls
 // into a hole of an indirect one. `*count` is cut to the blocks that go with it.

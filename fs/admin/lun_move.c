@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/medium.h"
+#include "base/cleanup.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/sabotage.h"
@@ -13,6 +15,7 @@
 #include "fs/admin/slots.h"
 #include "fs/admin/volume_change.h"
 #include "fs/allocator/allocator_group.h"
+#include "fs/allocator/allocator_usage.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
 #include "fs/locks/cluster_lock.h"
@@ -128,6 +131,28 @@ static int has_content(struct volume *volume, uint64_t block, uint64_t *count, b
     return result;
 }
 
+// A lost block that is in use stops the move: on the other LUN its zeros would pass for data.
+static int repair_free_blocks(struct move *move, uint64_t block, uint64_t count)
+{
+    struct volume *volume = move->volume;
+    CLEANUP_FREE void *buffer = block_buffer_new(count * BLOCK_BYTES);
+    bool is_lost[PIECE_BLOCKS];
+    int result = medium_read(volume->device, volume->scheduler, block, count, buffer, is_lost);
+    if (result != -ERROR_BLOCK_UNREADABLE)
+        return result;
+    for (uint64_t i = 0; i < count; i++) {
+        result = is_lost[i] ? allocator_rewrite_free(volume, block + i) : 0;
+        if (result == -EBUSY)
+            text_add(move->why,
+                     "block %llu of the volume is in use and unreadable: find its file with `lunfs "
+                     "scrub --data`, rewrite or delete that, and try again",
+                     (unsigned long long)(block + i));
+        if (result != 0)
+            return result == -EBUSY ? -ERROR_BLOCK_UNREADABLE : result;
+    }
+    return 0;
+}
+
 static int copy_some(struct move *move, uint64_t block, uint64_t *count)
 {
     struct volume *volume = move->volume;
@@ -145,6 +170,8 @@ static int copy_some(struct move *move, uint64_t block, uint64_t *count)
     if (result != 0)
         return result;
     result = lun_copier_copy(volume->lun_copier, block, *count);
+    if (medium_is_suspected(result) && (result = repair_free_blocks(move, block, *count)) == 0)
+        result = lun_copier_copy(volume->lun_copier, block, *count);
     freeze_leave(volume->freeze);
     return result;
 }

@@ -82,7 +82,7 @@ static struct json_object *describe_losses(const struct losses *losses, int stat
         struct json_object *row = json_append_object(rows);
         json_add_text(row, "kind", loss_kind_name(loss->kind));
         json_add_text(row, "path", loss->path);
-        if (loss->kind != LOSS_DATA)
+        if (!loss_is_range(loss))
             continue;
         json_add_number(row, "offset", loss->offset);
         json_add_number(row, "length", loss->end - loss->offset);

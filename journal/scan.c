@@ -6,10 +6,12 @@
 //
 // An unreadable block is never the end either (rule 133). A record's header that cannot be read may
 // be that of a commit, so the scan fails. An unreadable image does no harm if replay does not need
-// it, or if the block in place is a copy of it.
+// it, or if the block in place is a copy of it. Only a repair reads on behind such a
+// header (journal/salvage.h).
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/medium.h"
 #include "base/check.h"
@@ -17,6 +19,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "journal/plan.h"
+#include "journal/salvage.h"
 #include "journal/state.h"
 
 enum { IMAGES_BEFORE_PAUSE = 256, FIRST_WINDOW_BLOCKS = 4 };
@@ -33,6 +36,14 @@ struct log_reader {
     uint32_t window_count_max;          // of the next one
     bool is_lost[JOURNAL_CHUNK_BLOCKS]; // in the window
     bool has_lost_image;
+    bool has_lost_header;
+    uint64_t record_version_max; // of the last record in the plan; 0: there is none
+};
+
+// Where the chain is expected to continue.
+struct link {
+    uint64_t position, sequence;
+    uint32_t chain;
 };
 
 // A record whose header blocks were verified; `header` is malloc'ed.
@@ -100,6 +111,7 @@ static const uint8_t *read_header_block(struct log_reader *reader, uint64_t posi
     const uint8_t *block = read_block(reader, position, result);
     if (*result != -ERROR_BLOCK_UNREADABLE)
         return block;
+    reader->has_lost_header = true;
     log_error(reader->config->log, ERROR_JOURNAL_RECORD,
               "journal %u: block %" PRIu64 " may begin a committed record, but %s",
               reader->config->slot, journal_ring_block(&reader->ring, position),
@@ -221,8 +233,8 @@ static int add_images(const struct log_reader *reader, const struct found_record
     return 0;
 }
 
-static int add_record(const struct log_reader *reader, const struct found_record *found,
-                      uint32_t journal, struct journal_plan *plan, struct journal_scan *scan)
+static int add_record(struct log_reader *reader, const struct found_record *found, uint32_t journal,
+                      struct journal_plan *plan, struct journal_scan *scan)
 {
     const struct journal_record *head = &found->head;
     for (uint32_t i = 0; i < head->retire_count; i++)
@@ -232,19 +244,18 @@ static int add_record(const struct log_reader *reader, const struct found_record
         journal_plan_add_revoke(plan, journal, journal_record_revoke(found->header, head, i));
     if (head->version_max > scan->version_max)
         scan->version_max = head->version_max;
+    reader->record_version_max = head->version_max;
     scan->record_count++;
     return add_images(reader, found, journal, plan, scan);
 }
 
-// Follows the chain to its end.
-static int scan_records(struct log_reader *reader, const struct journal_header *header,
-                        uint32_t journal, struct journal_plan *plan, struct journal_scan *scan)
+// Follows the chain to its end, or to the record at which it fails.
+static int scan_records(struct log_reader *reader, struct link *next, uint32_t journal,
+                        struct journal_plan *plan, struct journal_scan *scan)
 {
-    uint64_t position = header->tail_position;
-    uint32_t chain = header->tail_chain;
-    for (uint64_t sequence = header->tail_sequence;; sequence++) {
+    for (;;) {
         struct found_record found __attribute__((cleanup(found_record_deinit)));
-        int result = find_record(reader, position, sequence, chain, &found);
+        int result = find_record(reader, next->position, next->sequence, next->chain, &found);
         if (result <= 0)
             return result;
         result = check_images(reader, &found);
@@ -254,15 +265,118 @@ static int scan_records(struct log_reader *reader, const struct journal_header *
             result = add_record(reader, &found, journal, plan, scan);
         if (result < 0)
             return result;
-        position += found.block_count;
-        chain = found.chain_after;
+        *next = (struct link){next->position + found.block_count, next->sequence + 1,
+                              found.chain_after};
     }
 }
 
+// --- behind an unreadable header -----------------------------------------------------------------
+
+// The chain cannot show that a record is of this life of the log, but its clock does: all of an
+// earlier life's are below `version_min`.
+static bool is_later_record(const struct log_reader *reader, const uint8_t *block,
+                            uint64_t position, uint64_t version_min, struct journal_record *head)
+{
+    uint64_t sequence = le64_get(((const struct journal_record_disk *)block)->sequence);
+    return journal_record_decode(block, &reader->identity, sequence, position,
+                                 (uint32_t)(log_end(reader) - position), head) &&
+           head->version_max >= version_min;
+}
+
+// 1 and the head of the record after the lost one; 0 if there is none; or an error. A second
+// unreadable block might be that head, or an image.
+static int find_successor(struct log_reader *reader, const struct link *lost, uint64_t version_min,
+                          struct journal_record *head)
+{
+    unsigned lost_count = 0;
+    for (uint64_t position = lost->position; position < log_end(reader); position++) {
+        int result;
+        const uint8_t *block = read_block(reader, position, &result);
+        if (block == NULL && (result != -ERROR_BLOCK_UNREADABLE || ++lost_count > 1))
+            return result == -ERROR_BLOCK_UNREADABLE ? -ERROR_JOURNAL_RECORD : result;
+        if (block != NULL && position > lost->position &&
+            is_later_record(reader, block, position, version_min, head))
+            return head->sequence == lost->sequence + 1 ? 1 : -ERROR_JOURNAL_RECORD;
+        if (position % IMAGES_BEFORE_PAUSE == 0)
+            journal_pause(reader->config->environment->scheduler);
+    }
+    return 0;
+}
+
+// A block that is no image must be one that the tags have filled, or it may be a damaged image. The
+// images' locks are unknown, so no retire entry ends them.
+static int add_untagged_images(struct log_reader *reader, const struct link *lost, uint64_t end,
+                               uint64_t (*address_of)(const uint8_t *block),
+                               struct journal_plan *plan)
+{
+    const struct journal_config *config = reader->config;
+    uint64_t image_count = 0, owner;
+    for (uint64_t position = lost->position; position < end; position++) {
+        struct journal_image image = {.block = journal_ring_block(&reader->ring, position)};
+        int result;
+        const uint8_t *block = read_block(reader, position, &result);
+        if (block == NULL && result != -ERROR_BLOCK_UNREADABLE)
+            return result;
+        if (block != NULL)
+            image.address = address_of(block);
+        if (block != NULL && config->callbacks->inspect(config->context, block, image.address,
+                                                        &owner, &image.version)) {
+            image.checksum = crc32c(0, block, BLOCK_BYTES);
+            journal_plan_add_image(plan, &image, lost->sequence);
+            image_count++;
+        } else if (image_count > 0) {
+            return -ERROR_JOURNAL_RECORD;
+        }
+    }
+    return journal_record_blocks(image_count, 0, 0) == end - lost->position ? 0
+                                                                            : -ERROR_JOURNAL_RECORD;
+}
+
+// Its header cannot be verified, so only its tags count, which its images confirm. Its checksum
+// field continues the chain.
+static int add_successor(struct log_reader *reader, struct found_record *found, struct link *next,
+                         struct journal_plan *plan, struct journal_scan *scan)
+{
+    const struct journal_record *head = &found->head;
+    int result = copy_header(reader, head->position, found);
+    if (result < 0)
+        return result;
+    found->block_count = head->header_block_count + head->image_count;
+    found->chain_after = le32_get(((const struct journal_record_disk *)found->header)->checksum);
+    *next =
+        (struct link){head->position + found->block_count, head->sequence + 1, found->chain_after};
+    scan->version_max = MAX(scan->version_max, head->version_max);
+    result = check_images(reader, found);
+    if (result <= 0)
+        return result < 0 ? result : expect_end(reader, found);
+    result = add_images(reader, found, 0, plan, scan);
+    return result < 0 ? result : scan_records(reader, next, 0, plan, scan);
+}
+
+static int scan_behind(struct log_reader *reader, const struct journal_header *header,
+                       struct link *next, struct journal_plan *plan,
+                       struct journal_salvage *salvage)
+{
+    struct found_record found __attribute__((cleanup(found_record_deinit))) = {};
+    uint64_t before = reader->record_version_max;
+    int result =
+        find_successor(reader, next, before != 0 ? before : header->version_max + 1, &found.head);
+    salvage->read_version_max = before;
+    salvage->is_complete = result > 0;
+    if (result <= 0)
+        return result;
+    result = add_untagged_images(reader, next, found.head.position, salvage->address_of, plan);
+    return result < 0 ? result : add_successor(reader, &found, next, plan, &salvage->scan);
+}
+
+// --- all logs ------------------------------------------------------------------------------------
+
+// `salvage` is NULL, or has `scan`.
 static int scan_log(const struct journal_config *config, const struct journal_header *header,
                     uint32_t journal, struct journal_plan *plan, struct journal_scan *scan,
-                    bool *has_lost_image)
+                    bool *has_lost_image, struct journal_salvage *salvage)
 {
+    struct link next = {header->tail_position, header->tail_sequence, header->tail_chain};
     struct journal_pool pool;
     journal_pool_init(&pool);
     struct log_reader reader = {
@@ -272,7 +386,9 @@ static int scan_log(const struct journal_config *config, const struct journal_he
         .window = journal_pool_get_chunk(&pool),
         .window_count_max = FIRST_WINDOW_BLOCKS,
     };
-    int result = scan_records(&reader, header, journal, plan, scan);
+    int result = scan_records(&reader, &next, journal, plan, scan);
+    if (salvage != NULL && reader.has_lost_header)
+        result = scan_behind(&reader, header, &next, plan, salvage);
     *has_lost_image |= reader.has_lost_image;
     journal_pool_put_chunk(&pool, reader.window);
     journal_pool_deinit(&pool);
@@ -280,7 +396,8 @@ static int scan_log(const struct journal_config *config, const struct journal_he
 }
 
 static int scan_journal(const struct journal_config *config, uint32_t journal,
-                        struct journal_plan *plan, struct journal_scan *scan, bool *has_lost_image)
+                        struct journal_plan *plan, struct journal_scan *scan, bool *has_lost_image,
+                        struct journal_salvage *salvage)
 {
     struct journal_header header;
     int result = journal_header_read(config, &header);
@@ -292,7 +409,7 @@ static int scan_journal(const struct journal_config *config, uint32_t journal,
     if (header.state == JOURNAL_STATE_CLEAN)
         return 0;
     scan->dirty_count++;
-    return scan_log(config, &header, journal, plan, scan, has_lost_image);
+    return scan_log(config, &header, journal, plan, scan, has_lost_image, salvage);
 }
 
 static void take_images(struct journal_plan *plan, struct scheduler *scheduler,
@@ -353,18 +470,30 @@ static int replace_lost_images(const struct journal_config *configs, struct jour
     return result;
 }
 
-int journal_scan(const struct journal_config *configs, size_t count, struct journal_scan *scan)
+static int scan_all(const struct journal_config *configs, size_t count, struct journal_scan *scan,
+                    struct journal_salvage *salvage)
 {
     *scan = (struct journal_scan){0};
     struct journal_plan *plan = journal_plan_new();
     bool has_lost_image = false;
     int result = 0;
     for (uint32_t i = 0; i < count && result == 0; i++)
-        result = scan_journal(&configs[i], i, plan, scan, &has_lost_image);
+        result = scan_journal(&configs[i], i, plan, scan, &has_lost_image, salvage);
     if (result == 0 && count > 0)
         take_images(plan, configs[0].environment->scheduler, scan);
     journal_plan_free(plan);
     return result == 0 && has_lost_image ? replace_lost_images(configs, scan) : result;
+}
+
+int journal_scan(const struct journal_config *configs, size_t count, struct journal_scan *scan)
+{
+    return scan_all(configs, count, scan, NULL);
+}
+
+int journal_salvage(const struct journal_config *config, struct journal_salvage *salvage)
+{
+    *salvage = (struct journal_salvage){.address_of = salvage->address_of, .is_complete = true};
+    return scan_all(config, 1, &salvage->scan, salvage);
 }
 
 int journal_scan_read(const struct journal_config *configs, const struct journal_image *image,

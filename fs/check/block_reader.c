@@ -7,6 +7,7 @@
 #include "base/block/medium.h"
 #include "base/check.h"
 #include "base/error.h"
+#include "fs/check/bad_journal.h"
 #include "fs/check/check.h"
 #include "fs/check/chunk_cache.h"
 #include "fs/check/flipped_bit.h"
@@ -178,6 +179,7 @@ static int read_and_verify(struct block_reader *reader, const struct block_expec
         result = block_reader_read(reader, expected->address, buffer);
         if (result < 0)
             return result;
+        bad_journals_offer(reader->check, expected, buffer);
         result = verify(buffer, *expected);
     } while (result < 0 && --tries > 0);
     return result;

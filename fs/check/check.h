@@ -151,9 +151,12 @@ struct check {
     struct journal_format_context journal_context;
     struct journal_config journals[FORMAT_SLOT_COUNT_MAX]; // but for the bad ones
     uint32_t journal_count;
-    uint64_t bad_journals;       // a bit a slot: to be emptied
-    uint64_t worn_journals;      // a bit a slot: one copy of the header is not valid
-    struct journal_scan overlay; // what replay would write
+    uint64_t bad_journals;                      // a bit a slot: to be emptied
+    struct salvaged_journal *salvaged_journals; // of those (fs/check/bad_journal.h)
+    uint64_t lost_journals;                     // the others
+    struct block_numbers outdated_inodes;       // that lose changes with either
+    uint64_t worn_journals;                     // a bit a slot: one copy of the header is not valid
+    struct journal_scan overlay;                // what replay would write
     bool has_overlay;
     struct block_reader *reader;
 

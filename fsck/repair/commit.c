@@ -138,11 +138,11 @@ static int write_all(struct check *check)
     if (result == 0)
         result = replay(check);
     if (result == 0)
+        result = write_changes(check);
+    if (result == 0) // only now, since the changes have what was saved of them
         result = empty_bad_journals(check);
     if (result == 0)
         result = renew_worn_journals(check);
-    if (result == 0)
-        result = write_changes(check);
     if (result == 0 && (mark_is_needed(check) || superblocks_are_bad(check)))
         result = superblocks_write(check, state);
     return result == 0 ? superblocks_write_spread(check) : result;

@@ -62,12 +62,23 @@ void losses_add_entry(struct check *check, uint64_t directory, const uint8_t *na
     add(check->losses, (struct loss){.kind = LOSS_FILE, .inode = directory, .path = path});
 }
 
-void losses_add_range(struct check *check, uint64_t inode, uint64_t first, uint64_t end)
+static void add_range(struct check *check, enum loss_kind kind, uint64_t inode, uint64_t first,
+                      uint64_t end)
 {
     end = MIN(end, FORMAT_FILE_SPARE_BLOCK);
     if (check->losses != NULL && first < end)
         add(check->losses,
-            (struct loss){LOSS_DATA, inode, first * BLOCK_BYTES, end * BLOCK_BYTES, NULL});
+            (struct loss){kind, inode, first * BLOCK_BYTES, end * BLOCK_BYTES, NULL});
+}
+
+void losses_add_range(struct check *check, uint64_t inode, uint64_t first, uint64_t end)
+{
+    add_range(check, LOSS_DATA, inode, first, end);
+}
+
+void losses_add_uncertain_range(struct check *check, uint64_t inode, uint64_t first, uint64_t end)
+{
+    add_range(check, LOSS_CERTAINTY, inode, first, end);
 }
 
 // --- resolving ---------------------------------------------------------------------------------
@@ -110,15 +121,20 @@ int losses_resolve(struct check *check)
     int result = 0;
     if (losses == NULL)
         return 0;
-    if (check->bad_journals != 0)
+    if (check->lost_journals != 0)
         losses_add(check, LOSS_JOURNAL, check->geometry.root_inode);
+    const uint64_t *found = check->found.counts;
+    if (found[PROBLEM_QUOTA_BUCKET] + found[PROBLEM_QUOTA_TREE] + found[PROBLEM_QUOTA_RECORD] > 0)
+        losses_add(check, LOSS_LIMITS, check->geometry.root_inode);
+    for (size_t i = 0; i < check->outdated_inodes.count; i++)
+        losses_add(check, LOSS_CHANGES, check->outdated_inodes.numbers[i]);
     for (size_t i = 0; i < losses->count && result == 0; i++) {
         struct loss loss = losses->all[i];
         if (inode_table_find(&check->inodes, loss.inode) == NULL)
             continue;
-        result = loss.kind == LOSS_DATA ? cut_at_size(check, &loss) : 0;
+        result = loss_is_range(&loss) ? cut_at_size(check, &loss) : 0;
         losses->all[i].path = NULL;
-        if (loss.kind != LOSS_DATA || loss.offset < loss.end)
+        if (!loss_is_range(&loss) || loss.offset < loss.end)
             add(&named, loss);
     }
     for (size_t i = 0; i < named.count; i++)
@@ -144,10 +160,13 @@ static const struct {
     const char *name, *text;
 } kinds[] = {
     [LOSS_JOURNAL] = {"journal", "the last changes of a failed node, to any file"},
+    [LOSS_CHANGES] = {"changes", "its last changes on a failed node"},
+    [LOSS_LIMITS] = {"limits", "some quota limits, if any were set; see lunfs quota report"},
     [LOSS_FILE] = {"file", "the whole file or directory"},
     [LOSS_NAMES] = {"names", "names in this directory; see /lost+found"},
     [LOSS_ATTRIBUTES] = {"attributes", "extended attributes"},
     [LOSS_DATA] = {"data", NULL},
+    [LOSS_CERTAINTY] = {"uncertain", NULL},
 };
 
 const char *loss_kind_name(enum loss_kind kind)
@@ -155,28 +174,48 @@ const char *loss_kind_name(enum loss_kind kind)
     return kinds[kind].name;
 }
 
+static void print_loss(const struct loss *loss, FILE *out)
+{
+    TEXT(what, 128);
+    if (loss_is_range(loss)) {
+        text_add(&what, "bytes %llu to %llu (", (ull)loss->offset, (ull)loss->end - 1);
+        text_add_size(&what, loss->end - loss->offset);
+        text_add(&what, ")");
+    } else {
+        text_add(&what, "%s", kinds[loss->kind].text);
+    }
+    escape_fprintf(out, "%s: %s: %s\n", loss->kind == LOSS_CERTAINTY ? "uncertain" : "lost",
+                   loss->path, what.bytes);
+}
+
+static void print_some(const struct losses *losses, bool are_uncertain, FILE *out)
+{
+    for (size_t i = 0; i < losses->count; i++) {
+        if ((losses->all[i].kind == LOSS_CERTAINTY) == are_uncertain)
+            print_loss(&losses->all[i], out);
+    }
+}
+
 void losses_print(const struct losses *losses, bool is_repaired, FILE *out)
 {
+    size_t uncertain_count = 0;
     if (losses == NULL || !losses->is_complete)
         return;
+    for (size_t i = 0; i < losses->count; i++)
+        uncertain_count += losses->all[i].kind == LOSS_CERTAINTY;
     if (losses->count == 0)
         fputs(is_repaired ? "No file data or names were lost.\n"
                           : "A repair with -y would lose no file data or names.\n",
               out);
-    else
+    if (losses->count > uncertain_count)
         fprintf(out, "%s the following. Any data in a listed range %s as zeros.\n",
                 is_repaired ? "The repair has lost" : "A repair with -y would lose",
                 is_repaired ? "now reads" : "would read");
-    for (size_t i = 0; i < losses->count; i++) {
-        const struct loss *loss = &losses->all[i];
-        TEXT(what, 128);
-        if (loss->kind == LOSS_DATA) {
-            text_add(&what, "bytes %llu to %llu (", (ull)loss->offset, (ull)loss->end - 1);
-            text_add_size(&what, loss->end - loss->offset);
-            text_add(&what, ")");
-        } else {
-            text_add(&what, "%s", kinds[loss->kind].text);
-        }
-        escape_fprintf(out, "lost: %s: %s\n", loss->path, what.bytes);
-    }
+    print_some(losses, false, out);
+    if (uncertain_count > 0)
+        fprintf(out,
+                "%s data in the following ranges. It is probably right, but parts may be outdated "
+                "or another file's: check it in the guest, or compare it with a backup.\n",
+                is_repaired ? "The repair has reconnected" : "A repair with -y would reconnect");
+    print_some(losses, true, out);
 }

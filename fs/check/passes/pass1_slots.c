@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/plural.h"
+#include "fs/check/bad_journal.h"
 #include "fs/check/block_reader.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/passes.h"
@@ -306,18 +307,30 @@ static void find_bad_journals(struct check *check, int error)
         report_journal(check, check->journals[i].slot, error);
 }
 
-static int serve_journals(struct check *check)
+// The bad ones are examined against what the others leave.
+static int scan_journals(struct check *check)
 {
     configure_journals(check);
-    progress_begin(&check->progress, "journals", "blocks");
     int result = journal_scan(check->journals, check->journal_count, &check->overlay);
-    if (result < 0 && !error_is_check(result))
-        return check_fail(check, result, "cannot read the journals: %s", error_text(result));
-    if (result < 0) {
+    if (error_is_check(result)) {
         find_bad_journals(check, result);
-        return 0;
+        configure_journals(check);
+        result = journal_scan(check->journals, check->journal_count, &check->overlay);
     }
-    check->has_overlay = true;
+    check->has_overlay = result == 0;
+    for (uint32_t slot = 0; slot < check->geometry.slot_count && result == 0; slot++) {
+        if (check->bad_journals >> slot & 1)
+            result = bad_journal_examine(check, slot);
+    }
+    return result;
+}
+
+static int serve_journals(struct check *check)
+{
+    progress_begin(&check->progress, "journals", "blocks");
+    int result = scan_journals(check);
+    if (result < 0)
+        return check_fail(check, result, "cannot read the journals: %s", error_text(result));
     lamport_observe(&check->clock, check->overlay.version_max);
     if (check->overlay.dirty_count > 0)
         problem_report(&check->problems, PROBLEM_JOURNAL_DIRTY, check->geometry.journal_block,

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "fs/check/bad_journal.h"
 #include "fs/check/block_reader.h"
 #include "fs/check/passes/group_details.h"
 
@@ -94,6 +95,8 @@ void check_deinit(struct check *check)
 {
     if (check->has_overlay)
         journal_scan_deinit(&check->overlay);
+    bad_journals_free(check->salvaged_journals);
+    free(check->outdated_inodes.numbers);
     block_reader_free(check->reader);
     check_forget_round(check);
     free(check->detailed_groups.numbers);

@@ -37,22 +37,24 @@ static int compare_leaves(const void *a, const void *b)
     return *x < *y ? -1 : *x > *y;
 }
 
-static size_t list_offers(const struct lost_parent *parent, const struct loose_nodes *nodes,
-                          struct offer **offers)
+static size_t list_offers(const struct parentage *parentage, const struct lost_parent *parent,
+                          const struct loose_nodes *nodes, struct offer **offers)
 {
     size_t count = 0;
-    for (size_t i = 0; i < parent->doubtful_count; i++)
-        count += nodes->all[parent->doubtful[i]].extent_count;
+    for (size_t i = 0; i < nodes->count; i++)
+        count += parentage_is_in_doubt(parentage, parent, i) ? nodes->all[i].extent_count : 0;
     *offers = memory_new((count + 1) * sizeof(**offers));
     count = 0;
-    for (size_t i = 0; i < parent->doubtful_count; i++) {
-        const struct loose_node *leaf = &nodes->all[parent->doubtful[i]];
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct loose_node *leaf = &nodes->all[i];
+        if (!parentage_is_in_doubt(parentage, parent, i))
+            continue;
         for (unsigned k = 0; k < leaf->extent_count; k++) {
             const struct format_extent *extent = &nodes->extents[leaf->first_extent + k];
             if ((extent->flags & EXTENT_UNWRITTEN) == 0)
                 (*offers)[count++] =
                     (struct offer){extent->file_block, extent->file_block + extent->block_count,
-                                   extent->start_block - extent->file_block, parent->doubtful[i]};
+                                   extent->start_block - extent->file_block, i};
         }
     }
     qsort(*offers, count, sizeof(**offers), compare_offers);
@@ -107,7 +109,7 @@ struct common_extents common_extents_find(const struct parentage *parentage,
                                           const struct loose_nodes *nodes)
 {
     CLEANUP_FREE struct offer *offers = NULL;
-    size_t count = list_offers(parent, nodes, &offers), next = 0;
+    size_t count = list_offers(parentage, parent, nodes, &offers), next = 0;
     CLEANUP_FREE struct offer *open = memory_new((count + 1) * sizeof(*open));
     CLEANUP_FREE size_t *leaves = memory_new(2 * (count + 1) * sizeof(*leaves));
     struct sweep sweep = {parentage, open, .leaves = leaves, .last_leaves = leaves + count};

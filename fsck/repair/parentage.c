@@ -20,10 +20,23 @@ struct holder {
     const struct loose_node *node;
     const struct lost_node **entries; // the pointers to it
     size_t entry_count;
-    uint64_t copies;          // of the last one, how many files there may be; otherwise 1
-    enum relation *relations; // to each loose node
-    size_t *children;         // with IS_CHILD, by key
+    uint64_t copies;  // of the last one, how many files there may be; otherwise 1
+    size_t *children; // with IS_CHILD when they were last listed, by key
     size_t child_count;
+};
+
+struct decision {
+    const struct holder *holder;
+    enum relation relation;
+};
+
+// What is known of a loose node. Only decisions are stored, of which it gets about as many as it
+// has ways. Any other relation follows from them (relation_of).
+struct knowledge {
+    struct decision *decisions;
+    size_t decision_count;
+    uint64_t unknown_relatives; // how many of the unknown files may be of its writer's family
+    bool is_in_own_tree, stays_in_family;
 };
 
 struct puzzle {
@@ -31,8 +44,10 @@ struct puzzle {
     const struct loose_nodes *nodes;
     struct holder *holders;
     size_t holder_count;
-    struct holder *unknown;   // the last one
-    uint64_t *unknown_counts; // for each loose node, how many unknown files may have it
+    struct holder *unknown; // the last one
+    // The destroyed inodes, if they are all the unknown files and each has a namesake with a map.
+    struct block_numbers namesakes;
+    struct knowledge *known; // of each loose node
     // The writer, if the node is from the life of the file that has this number now. Otherwise 0.
     uint64_t *living_writers;
     uint64_t destroyed_blocks; // UINT64_MAX: unknown
@@ -50,15 +65,12 @@ uint64_t parentage_weight(const struct lost_node *lost, const struct loose_node 
 static void add_holder(struct puzzle *puzzle, const struct loose_node *node, uint64_t copies)
 {
     const struct lost_nodes *lost = &puzzle->check->lost_nodes;
-    struct holder holder = {
-        .node = node,
-        .entries = memory_new((lost->count + 1) * sizeof(*holder.entries)),
-        .copies = copies,
-        .relations = memory_new(puzzle->nodes->count + 1),
-    };
+    struct holder holder = {.node = node, .copies = copies};
     for (size_t i = 0; i < lost->count && node != NULL; i++) {
-        if (lost->all[i].place.block == node->block)
-            holder.entries[holder.entry_count++] = &lost->all[i];
+        if (lost->all[i].place.block != node->block)
+            continue;
+        holder.entries = memory_resize(holder.entries, holder.entry_count + 1, sizeof(void *));
+        holder.entries[holder.entry_count++] = &lost->all[i];
     }
     puzzle->holders = memory_resize(puzzle->holders, puzzle->holder_count + 1, sizeof(holder));
     puzzle->holders[puzzle->holder_count++] = holder;
@@ -168,13 +180,15 @@ static bool fits(const struct puzzle *puzzle, const struct holder *holder, size_
                place->key_first < node->key_end;
     if (is_own_tree(holder))
         return fits_own_tree(puzzle, holder, index);
+    if (node->has_other_items || node->key_first < place->key_first ||
+        node->key_end > place->key_end)
+        return false;
     for (size_t i = 0; i < holder->entry_count && node->level == 0; i++) {
         uint64_t shared_version = holder->entries[i]->shared_version;
         if (shared_version != 0 && node->version > shared_version)
             return false;
     }
-    return !node->has_other_items && is_of_a_map(puzzle, index) &&
-           node->key_first >= place->key_first && node->key_end <= place->key_end;
+    return is_of_a_map(puzzle, index);
 }
 
 static bool have_one_name(const struct inode_table *inodes, uint64_t a, uint64_t b)
@@ -183,11 +197,47 @@ static bool have_one_name(const struct inode_table *inodes, uint64_t a, uint64_t
     return x->links_found > 0 && y->links_found > 0 && x->linked_hash == y->linked_hash;
 }
 
+static bool has_namesake_with_map(const struct inode_table *inodes, uint64_t inode)
+{
+    for (const struct inode_record *r = inodes->records; r < inodes->records + inodes->count; r++) {
+        if (r->seen & INODE_SEEN_MAP_TREE && have_one_name(inodes, inode, r->number))
+            return true;
+    }
+    return false;
+}
+
+// A snapshot's inode lies beside the nodes that it has made its source copy, so one run of damage
+// often takes both. Its directory entry still tells the family.
+static void find_namesakes(struct puzzle *puzzle)
+{
+    const struct inode_table *inodes = &puzzle->check->inodes;
+    for (size_t i = 0; i < inodes->count && puzzle->unknown->copies != COUNTLESS; i++) {
+        if (inodes->records[i].seen & INODE_SEEN_VALID)
+            continue;
+        if (!has_namesake_with_map(inodes, inodes->records[i].number)) {
+            puzzle->namesakes.count = 0;
+            return;
+        }
+        block_numbers_add(&puzzle->namesakes, inodes->records[i].number);
+    }
+}
+
+static uint64_t count_namesakes(const struct puzzle *puzzle, size_t index)
+{
+    uint64_t count = 0, writer = puzzle->living_writers[index];
+    for (size_t i = 0; i < puzzle->namesakes.count; i++)
+        count += writer == 0 ||
+                 have_one_name(&puzzle->check->inodes, puzzle->namesakes.numbers[i], writer);
+    return count;
+}
+
 // A snapshot's file has the name of its source.
 static bool is_related(const struct puzzle *puzzle, const struct holder *holder, size_t index)
 {
     const struct inode_table *inodes = &puzzle->check->inodes;
     uint64_t writer = puzzle->nodes->all[index].writer, living = puzzle->living_writers[index];
+    if (holder == puzzle->unknown)
+        return puzzle->known[index].unknown_relatives > 0;
     for (size_t i = 0; i < holder->entry_count; i++) {
         const struct lost_node *lost = holder->entries[i];
         if (lost->inode == living || (lost->parent_writer == writer && writer != lost->inode))
@@ -198,15 +248,84 @@ static bool is_related(const struct puzzle *puzzle, const struct holder *holder,
     return false;
 }
 
+static bool overlap(const struct loose_node *a, const struct loose_node *b)
+{
+    return a->key_first < b->key_end && b->key_first < a->key_end && !a->has_other_items &&
+           !b->has_other_items;
+}
+
+// A child of a lower level may be the node's own.
+static bool is_displaced(const struct puzzle *puzzle, const struct holder *holder,
+                         const struct loose_node *node)
+{
+    const struct loose_node *all = puzzle->nodes->all;
+    size_t behind = 0;
+    for (size_t end = holder->child_count; behind < end;) {
+        size_t middle = behind + (end - behind) / 2;
+        if (all[holder->children[middle]].key_first < node->key_end)
+            behind = middle + 1;
+        else
+            end = middle;
+    }
+    for (; behind > 0 && overlap(&all[holder->children[behind - 1]], node); behind--) {
+        if (all[holder->children[behind - 1]].level >= node->level)
+            return true;
+    }
+    return false;
+}
+
+static struct decision *find_decision(const struct puzzle *puzzle, const struct holder *holder,
+                                      size_t index)
+{
+    const struct knowledge *known = &puzzle->known[index];
+    for (size_t i = 0; i < known->decision_count; i++) {
+        if (known->decisions[i].holder == holder)
+            return &known->decisions[i];
+    }
+    return NULL;
+}
+
+static void decide(const struct puzzle *puzzle, const struct holder *holder, size_t index,
+                   enum relation relation)
+{
+    struct knowledge *known = &puzzle->known[index];
+    struct decision *decision = find_decision(puzzle, holder, index);
+    if (decision == NULL) {
+        known->decisions =
+            memory_resize(known->decisions, known->decision_count + 1, sizeof(*decision));
+        decision = &known->decisions[known->decision_count++];
+    }
+    *decision = (struct decision){holder, relation};
+}
+
+static enum relation relation_of(const struct puzzle *puzzle, const struct holder *holder,
+                                 size_t index)
+{
+    const struct loose_node *node = &puzzle->nodes->all[index];
+    const struct knowledge *known = &puzzle->known[index];
+    const struct decision *decision = find_decision(puzzle, holder, index);
+    if (decision != NULL)
+        return decision->relation;
+    if (known->is_in_own_tree || !fits(puzzle, holder, index) ||
+        (holder->copies == 1 && is_displaced(puzzle, holder, node)) ||
+        (known->stays_in_family && !is_related(puzzle, holder, index)))
+        return NOT_BELOW;
+    for (unsigned i = 0; i < node->child_count; i++) {
+        if (relation_of(puzzle, holder, loose_child(puzzle->nodes, node, i)) == NOT_BELOW)
+            return NOT_BELOW;
+    }
+    return MAYBE_BELOW;
+}
+
 // A file keeps its map tree for life, and without one it shares no nodes. So what it has written
 // for its own tree in this life is nobody else's.
 static bool goes_to_own_tree(const struct puzzle *puzzle, size_t index)
 {
     struct holder *end = puzzle->holders + puzzle->holder_count, *own = puzzle->holders;
-    while (own < end && (!is_own_tree(own) || own->relations[index] == NOT_BELOW))
+    while (own < end && !(is_own_tree(own) && fits(puzzle, own, index)))
         own++;
-    for (struct holder *holder = puzzle->holders; holder < end && own < end; holder++)
-        holder->relations[index] = holder == own ? IS_CHILD : NOT_BELOW;
+    if (own < end)
+        decide(puzzle, own, index, IS_CHILD);
     return own < end;
 }
 
@@ -218,9 +337,10 @@ static uint64_t with_debt(const struct loose_node *leaf, uint64_t file_count)
 
 static uint64_t count_relatives(const struct puzzle *puzzle, size_t index)
 {
-    uint64_t count = 0;
+    uint64_t count = puzzle->known[index].unknown_relatives;
     for (const struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++)
-        count += holder->relations[index] == MAYBE_BELOW && is_related(puzzle, holder, index);
+        count +=
+            relation_of(puzzle, holder, index) == MAYBE_BELOW && is_related(puzzle, holder, index);
     return count;
 }
 
@@ -258,23 +378,19 @@ static uint64_t count_unknown_relatives(const struct puzzle *puzzle, const size_
     return most;
 }
 
-// Nobody knows what a destroyed inode had. An interrupted repair may have given a lost node all but
-// these leaves, and left no trace of that.
+// Nobody knows what a destroyed inode without a namesake had. An interrupted repair may have given
+// a lost node all but these leaves, and left no trace of that.
 static void keep_in_family(struct puzzle *puzzle, const size_t *leaves, size_t count)
 {
     const struct loose_node *all = puzzle->nodes->all;
-    if (puzzle->unknown->copies > 0 || count_unknown_relatives(puzzle, leaves, count) > 0 ||
-        was_interrupted(puzzle->check) ||
+    if (puzzle->unknown->copies > puzzle->namesakes.count ||
+        count_unknown_relatives(puzzle, leaves, count) > 0 || was_interrupted(puzzle->check) ||
         block_set_has(&puzzle->lenders, all[leaves[0]].writer % FORMAT_BLOCK_COUNT_MAX))
         return;
     for (const size_t *leaf = leaves; leaf < leaves + count; leaf++) {
         uint64_t relatives = count_relatives(puzzle, *leaf);
-        if (relatives == 0 || relatives < all[*leaf].way_count + all[*leaf].has_lost_copy)
-            continue;
-        for (struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++) {
-            if (!is_related(puzzle, holder, *leaf))
-                holder->relations[*leaf] = NOT_BELOW;
-        }
+        puzzle->known[*leaf].stays_in_family =
+            relatives > 0 && relatives >= all[*leaf].way_count + all[*leaf].has_lost_copy;
     }
 }
 
@@ -288,7 +404,7 @@ static bool has_families(const struct puzzle *puzzle, const size_t *leaves, size
     for (const struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++) {
         bool has_strangers = false, has_relatives = false;
         for (size_t i = 0; i < count && !has_relatives; i++) {
-            if (holder->relations[leaves[i]] == MAYBE_BELOW)
+            if (relation_of(puzzle, holder, leaves[i]) == MAYBE_BELOW)
                 *(is_related(puzzle, holder, leaves[i]) ? &has_relatives : &has_strangers) = true;
         }
         if (has_strangers && !has_relatives)
@@ -312,12 +428,14 @@ static void begin(struct puzzle *puzzle)
     const struct loose_nodes *nodes = puzzle->nodes;
     CLEANUP_FREE size_t *leaves = memory_new((nodes->count + 1) * sizeof(*leaves));
     size_t count = 0;
+    for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++)
+        holder->child_count = 0;
     for (size_t i = 0; i < nodes->count; i++) {
         const struct loose_node *node = &nodes->all[i];
-        for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++)
-            holder->relations[i] = fits(puzzle, holder, i) ? MAYBE_BELOW : NOT_BELOW;
-        puzzle->unknown_counts[i] = with_debt(node, puzzle->unknown->copies);
-        if (!goes_to_own_tree(puzzle, i) && node->level == 0 && !node->is_lost &&
+        free(puzzle->known[i].decisions);
+        puzzle->known[i] = (struct knowledge){.unknown_relatives = count_namesakes(puzzle, i)};
+        puzzle->known[i].is_in_own_tree = goes_to_own_tree(puzzle, i);
+        if (!puzzle->known[i].is_in_own_tree && node->level == 0 && !node->is_lost &&
             !node->is_rejected && !node->has_other_items && node->way_count > 0)
             leaves[count++] = i;
     }
@@ -341,61 +459,33 @@ static int compare_children(const void *a, const void *b, void *nodes)
     return x < y ? -1 : x > y;
 }
 
+// What is below a node that the holder has is no child of the holder. The caller frees the list.
+static size_t *find_children(const struct puzzle *puzzle, const struct holder *holder,
+                             size_t *count)
+{
+    const struct loose_nodes *nodes = puzzle->nodes;
+    size_t *children = memory_resize(NULL, nodes->count + 1, sizeof(size_t));
+    *count = 0;
+    for (size_t i = nodes->count; i-- > 0;) {
+        const struct decision *decision = find_decision(puzzle, holder, i);
+        if (decision == NULL || decision->relation == NOT_BELOW)
+            continue;
+        if (decision->relation == IS_CHILD)
+            children[(*count)++] = i;
+        for (unsigned k = 0; k < nodes->all[i].child_count; k++)
+            decide(puzzle, holder, loose_child(nodes, &nodes->all[i], k), IS_DEEPER);
+    }
+    qsort_r(children, *count, sizeof(size_t), compare_children, nodes->all);
+    size_t *fitted =
+        memcpy(memory_new((*count + 1) * sizeof(size_t)), children, *count * sizeof(size_t));
+    free(children);
+    return fitted;
+}
+
 static void list_children(const struct puzzle *puzzle, struct holder *holder)
 {
-    const struct loose_nodes *nodes = puzzle->nodes;
-    holder->children = memory_resize(holder->children, nodes->count + 1, sizeof(size_t));
-    holder->child_count = 0;
-    for (size_t i = nodes->count; i-- > 0;) {
-        if (holder->relations[i] == IS_CHILD)
-            holder->children[holder->child_count++] = i;
-        for (unsigned k = 0; holder->relations[i] >= IS_CHILD && k < nodes->all[i].child_count; k++)
-            holder->relations[loose_child(nodes, &nodes->all[i], k)] = IS_DEEPER;
-    }
-    holder->children = memory_resize(holder->children, holder->child_count + 1, sizeof(size_t));
-    qsort_r(holder->children, holder->child_count, sizeof(size_t), compare_children, nodes->all);
-}
-
-static bool overlap(const struct loose_node *a, const struct loose_node *b)
-{
-    return a->key_first < b->key_end && b->key_first < a->key_end && !a->has_other_items &&
-           !b->has_other_items;
-}
-
-// A child of a lower level may be the node's own.
-static bool is_displaced(const struct puzzle *puzzle, const struct holder *holder,
-                         const struct loose_node *node)
-{
-    const struct loose_node *all = puzzle->nodes->all;
-    size_t behind = 0;
-    for (size_t end = holder->child_count; behind < end;) {
-        size_t middle = behind + (end - behind) / 2;
-        if (all[holder->children[middle]].key_first < node->key_end)
-            behind = middle + 1;
-        else
-            end = middle;
-    }
-    for (; behind > 0 && overlap(&all[holder->children[behind - 1]], node); behind--) {
-        if (all[holder->children[behind - 1]].level >= node->level)
-            return true;
-    }
-    return false;
-}
-
-static void exclude(const struct puzzle *puzzle, struct holder *holder)
-{
-    const struct loose_nodes *nodes = puzzle->nodes;
-    list_children(puzzle, holder);
-    for (size_t i = 0; i < nodes->count; i++) {
-        const struct loose_node *node = &nodes->all[i];
-        if (holder->relations[i] != MAYBE_BELOW)
-            continue;
-        bool is_out = holder->copies == 1 && is_displaced(puzzle, holder, node);
-        for (unsigned k = 0; k < node->child_count && !is_out; k++)
-            is_out = holder->relations[loose_child(nodes, node, k)] == NOT_BELOW;
-        if (is_out)
-            holder->relations[i] = NOT_BELOW;
-    }
+    free(holder->children);
+    holder->children = find_children(puzzle, holder, &holder->child_count);
 }
 
 // --- by its ways ---------------------------------------------------------------------------------
@@ -403,9 +493,11 @@ static void exclude(const struct puzzle *puzzle, struct holder *holder)
 // How many files of that holder may have the node.
 static uint64_t count_in(const struct puzzle *puzzle, const struct holder *holder, size_t index)
 {
-    if (holder->relations[index] == NOT_BELOW)
+    if (relation_of(puzzle, holder, index) == NOT_BELOW)
         return 0;
-    return holder == puzzle->unknown ? puzzle->unknown_counts[index] : 1;
+    const struct knowledge *known = &puzzle->known[index];
+    uint64_t file_count = known->stays_in_family ? known->unknown_relatives : holder->copies;
+    return holder == puzzle->unknown ? with_debt(&puzzle->nodes->all[index], file_count) : 1;
 }
 
 static uint64_t count_holders(const struct puzzle *puzzle, size_t index)
@@ -423,12 +515,11 @@ static bool decide_by_ways(struct puzzle *puzzle)
         const struct loose_node *node = &puzzle->nodes->all[i];
         if (count_holders(puzzle, i) > node->way_count || may_be_superseded(puzzle->nodes, node))
             continue;
-        for (size_t k = 0; k < puzzle->holder_count; k++) {
-            enum relation *relation = &puzzle->holders[k].relations[i];
-            if (&puzzle->holders[k] == puzzle->unknown && puzzle->unknown_counts[i] == 0)
+        for (const struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++) {
+            if (relation_of(puzzle, holder, i) != MAYBE_BELOW)
                 continue;
-            has_decided |= *relation == MAYBE_BELOW;
-            *relation = *relation == MAYBE_BELOW ? IS_CHILD : *relation;
+            decide(puzzle, holder, i, IS_CHILD);
+            has_decided = true;
         }
     }
     return has_decided;
@@ -452,7 +543,8 @@ static bool is_below(const struct puzzle *puzzle, const struct file *file,
             return true;
     }
     for (size_t i = 0; i < file->holder_count && holder->node != NULL; i++) {
-        if (file->holders[i]->relations[holder->node - puzzle->nodes->all] >= least)
+        if (relation_of(puzzle, file->holders[i], (size_t)(holder->node - puzzle->nodes->all)) >=
+            least)
             return true;
     }
     return false;
@@ -481,12 +573,12 @@ static bool visit_files(struct puzzle *puzzle, enum relation least,
 }
 
 // How many of the file's holders have at least that relation to the node, and the last of them.
-static size_t count_related(const struct file *file, size_t index, enum relation least,
-                            struct holder **last)
+static size_t count_related(const struct puzzle *puzzle, const struct file *file, size_t index,
+                            enum relation least, struct holder **last)
 {
     size_t count = 0;
     for (size_t i = 0; i < file->holder_count; i++) {
-        if (file->holders[i]->relations[index] < least)
+        if (relation_of(puzzle, file->holders[i], index) < least)
             continue;
         *last = file->holders[i];
         count++;
@@ -529,16 +621,16 @@ static bool decide_by_blocks(struct puzzle *puzzle, const struct file *file)
     if (most == UINT64_MAX)
         return false;
     for (size_t i = 0; i < nodes->count; i++) {
-        if (count_related(file, i, MAYBE_BELOW, &holder) > 0)
+        if (count_related(puzzle, file, i, MAYBE_BELOW, &holder) > 0)
             most += greatest_weight(file, &nodes->all[i]);
     }
     for (size_t i = 0; i < nodes->count && most >= file->lost->missing_blocks; i++) {
         if (nodes->all[i].level != 0 || may_be_superseded(nodes, &nodes->all[i]) ||
             most - greatest_weight(file, &nodes->all[i]) >= file->lost->missing_blocks ||
-            count_related(file, i, MAYBE_BELOW, &holder) != 1 ||
-            holder->relations[i] != MAYBE_BELOW)
+            count_related(puzzle, file, i, MAYBE_BELOW, &holder) != 1 ||
+            relation_of(puzzle, holder, i) != MAYBE_BELOW)
             continue;
-        holder->relations[i] = IS_CHILD;
+        decide(puzzle, holder, i, IS_CHILD);
         has_decided = true;
     }
     return has_decided;
@@ -581,7 +673,7 @@ static void note_homeless(struct puzzle *puzzle)
 static void disown(struct puzzle *puzzle, struct holder *holder, size_t index)
 {
     const struct loose_node *node = &puzzle->nodes->all[index];
-    holder->relations[index] = NOT_BELOW;
+    decide(puzzle, holder, index, NOT_BELOW);
     note_lender(puzzle, node);
     for (unsigned k = 0; k < node->child_count; k++)
         disown(puzzle, holder, loose_child(puzzle->nodes, node, k));
@@ -607,12 +699,12 @@ static bool disown_excess(struct puzzle *puzzle, const struct file *file)
     struct holder *holder;
     uint64_t sum = 0;
     for (size_t i = 0; i < nodes->count; i++) {
-        if (!nodes->all[i].is_lost && count_related(file, i, IS_CHILD, &holder) > 0 &&
+        if (!nodes->all[i].is_lost && count_related(puzzle, file, i, IS_CHILD, &holder) > 0 &&
             !is_own_tree(holder))
             sum += parentage_weight(file->lost, &nodes->all[i]);
     }
     for (size_t i = 0; i < nodes->count && sum > file->lost->missing_blocks; i++) {
-        if (count_related(file, i, IS_CHILD, &holder) > 0 && !is_own_tree(holder))
+        if (count_related(puzzle, file, i, IS_CHILD, &holder) > 0 && !is_own_tree(holder))
             disown(puzzle, holder, i);
     }
     return sum > file->lost->missing_blocks;
@@ -626,7 +718,7 @@ static void solve(struct puzzle *puzzle)
     do {
         for (size_t i = 0; i < puzzle->holder_count; i++) {
             check_breathe(puzzle->check);
-            exclude(puzzle, &puzzle->holders[i]);
+            list_children(puzzle, &puzzle->holders[i]);
         }
     } while (decide_by_ways(puzzle) || visit_files(puzzle, MAYBE_BELOW, decide_by_blocks));
     note_homeless(puzzle);
@@ -637,23 +729,19 @@ static void solve(struct puzzle *puzzle)
     visit_files(puzzle, IS_CHILD, disown_excess);
 }
 
-static struct lost_parent describe(const struct puzzle *puzzle, struct holder *holder)
+static bool assumes_families(const struct puzzle *puzzle)
 {
-    const struct loose_nodes *nodes = puzzle->nodes;
-    list_children(puzzle, holder);
-    struct lost_parent parent = {(size_t)(holder->node - nodes->all),
-                                 holder->entries[0],
-                                 holder->children,
-                                 holder->child_count,
-                                 memory_new(nodes->count * sizeof(*parent.doubtful)),
-                                 0};
-    for (size_t i = 0; i < nodes->count; i++) {
-        if (holder->relations[i] == MAYBE_BELOW && nodes->all[i].level == 0 &&
-            !may_be_superseded(nodes, &nodes->all[i]))
-            parent.doubtful[parent.doubtful_count++] = i;
+    for (size_t i = 0; i < puzzle->nodes->count; i++) {
+        if (puzzle->known[i].stays_in_family &&
+            puzzle->known[i].unknown_relatives < puzzle->unknown->copies)
+            return true;
+        for (const struct holder *holder = puzzle->holders;
+             holder < puzzle->unknown && puzzle->known[i].stays_in_family; holder++) {
+            if (fits(puzzle, holder, i) && !is_related(puzzle, holder, i))
+                return true;
+        }
     }
-    parent.doubtful = memory_resize(parent.doubtful, parent.doubtful_count + 1, sizeof(size_t));
-    return parent;
+    return false;
 }
 
 void parentage_decide(struct parentage *parentage, struct check *check,
@@ -667,17 +755,36 @@ void parentage_decide(struct parentage *parentage, struct check *check,
     }
     add_holder(puzzle, NULL, count_unknown_files(check));
     puzzle->unknown = &puzzle->holders[puzzle->holder_count - 1];
-    puzzle->unknown_counts = memory_new((nodes->count + 1) * sizeof(*puzzle->unknown_counts));
+    puzzle->known = memory_new((nodes->count + 1) * sizeof(*puzzle->known));
     find_living_writers(puzzle);
+    find_namesakes(puzzle);
     puzzle->destroyed_blocks = count_destroyed_blocks(puzzle);
     do {
         puzzle->has_new_lender = false;
         solve(puzzle);
     } while (puzzle->has_new_lender);
     *parentage = (struct parentage){
-        .parents = memory_new(puzzle->holder_count * sizeof(struct lost_parent)), .puzzle = puzzle};
-    for (struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++)
-        parentage->parents[parentage->count++] = describe(puzzle, holder);
+        .parents = memory_new(puzzle->holder_count * sizeof(struct lost_parent)),
+        .unexplained_blocks = puzzle->destroyed_blocks == UINT64_MAX
+                                  ? UINT64_MAX
+                                  : puzzle->destroyed_blocks - check->lost_nodes.count,
+        .assumes_families = assumes_families(puzzle),
+        .puzzle = puzzle};
+    for (struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++) {
+        struct lost_parent *parent = &parentage->parents[parentage->count++];
+        parent->node = (size_t)(holder->node - nodes->all);
+        parent->first = holder->entries[0];
+        parent->children = find_children(puzzle, holder, &parent->child_count);
+    }
+}
+
+bool parentage_is_in_doubt(const struct parentage *parentage, const struct lost_parent *parent,
+                           size_t index)
+{
+    const struct puzzle *puzzle = parentage->puzzle;
+    const struct loose_node *node = &puzzle->nodes->all[index];
+    return node->level == 0 && !may_be_superseded(puzzle->nodes, node) &&
+           relation_of(puzzle, &puzzle->holders[parent - parentage->parents], index) == MAYBE_BELOW;
 }
 
 // No file has two leaves with the same written block, so their ways lead to different files.
@@ -700,15 +807,17 @@ void parentage_deinit(struct parentage *parentage)
 {
     struct puzzle *puzzle = parentage->puzzle;
     for (size_t i = 0; i < parentage->count; i++)
-        free(parentage->parents[i].doubtful);
+        free(parentage->parents[i].children);
     for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++) {
         free(holder->entries);
-        free(holder->relations);
         free(holder->children);
     }
     block_set_deinit(&puzzle->lenders);
     free(puzzle->living_writers);
-    free(puzzle->unknown_counts);
+    for (size_t i = 0; i < puzzle->nodes->count; i++)
+        free(puzzle->known[i].decisions);
+    free(puzzle->known);
+    free(puzzle->namesakes.numbers);
     free(puzzle->holders);
     free(puzzle);
     free(parentage->parents);

@@ -12,6 +12,9 @@
 //
 // Files whose inodes are destroyed may have nodes too. If there are none, a writer's leaves are
 // taken to be in its own family as far as the counts allow.
+//
+// The memory is linear in the nodes and their ways, and the time in the pairs of lost and loose
+// nodes.
 #pragma once
 
 #include "fsck/repair/loose_nodes.h"
@@ -24,19 +27,24 @@ struct lost_parent {
     const struct lost_node *first; // one of the entries in check->lost_nodes
     size_t *children; // the topmost nodes that it has, by key; of any lower level, and maybe lost
     size_t child_count;
-    size_t *doubtful; // the leaves that it may have had besides
-    size_t doubtful_count;
 };
 
 struct parentage {
     struct lost_parent *parents;
     size_t count;
+    // No fewer than the destroyed leaves, with their written blocks, and the destroyed inner nodes
+    // to which no pointer is left. UINT64_MAX: unknown.
+    uint64_t unexplained_blocks;
+    bool assumes_families; // a lost node was denied a leaf only because it is another family's
     struct puzzle *puzzle;
 };
 
 void parentage_decide(struct parentage *parentage, struct check *check,
                       const struct loose_nodes *nodes);
 void parentage_deinit(struct parentage *parentage);
+// Whether that loose node is a leaf which the parent may have had besides its children.
+bool parentage_is_in_doubt(const struct parentage *parentage, const struct lost_parent *parent,
+                           size_t index);
 // The leaves have a written file block in common. Whether each file that may have one of them does.
 bool parentage_all_have_one(const struct parentage *parentage, const size_t *leaves, size_t count);
 

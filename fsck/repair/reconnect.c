@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gives lost inner nodes of inodes' trees what was below them, at any depth (rule 131), and notes
-// the ranges that stay lost.
+// the ranges that stay lost, and those whose data cannot be proven.
 //
 // A node of a map tree is written in its old place, so that one write mends all the files that
 // share it. Lost nodes between it and its descendants get new blocks. Nobody knows its marks, so
@@ -37,6 +37,7 @@ struct reconnection {
     struct loose_nodes nodes;
     struct parentage parentage;
     struct new_parent *parents; // of each in `parentage`
+    bool may_lack_leaves;
 };
 
 // An extent cannot be placed if its key is in the range of a node.
@@ -201,6 +202,7 @@ struct survey {
     uint64_t at;          // the file block behind the last data
     bool is_in_gap;       // since then, a leaf may be missing
     bool notes_gaps;
+    bool has_data; // below the present lost node
 };
 
 static void end_gap(struct survey *survey, uint64_t end)
@@ -227,6 +229,7 @@ static void survey_parts(struct survey *survey, const struct new_parent *parent)
         survey->is_in_gap |= part->common->follows_gap;
         end_gap(survey, extent->file_block);
         survey->at = extent->file_block + extent->block_count;
+        survey->has_data = true;
         survey->block_count += extent->block_count;
     }
 }
@@ -255,6 +258,7 @@ static void survey_node(struct survey *survey, const struct loose_node *node)
     if (node->written_blocks > 0) {
         end_gap(survey, node->data_first);
         survey->at = node->data_end;
+        survey->has_data = true;
     }
     for (unsigned i = 0; i < node->child_count; i++) {
         survey->is_in_gap |= (node->follows_loss >> i & 1) != 0;
@@ -278,23 +282,49 @@ static bool is_destroyed(const struct reconnection *r, const struct lost_node *l
            block_set_has(&r->nodes.destroyed, lost->place.block);
 }
 
-// `count` lost nodes of one inode. Nothing is lost if the file's block count is reached, or falls
-// short by one block: a leaf with data takes two.
+// A freed leaf may pass for a live one if a destroyed leaf has its block in an unwritten extent,
+// and its data. Nothing tells them apart, and the place that it takes can decide where others go.
+static bool may_lack_leaves(const struct reconnection *r)
+{
+    uint64_t inner_count = 0;
+    for (size_t i = 0; i < r->nodes.count; i++) {
+        if (r->nodes.all[i].is_lost && r->nodes.all[i].level <= 0)
+            return true;
+    }
+    for (size_t i = 0; i < r->parentage.count; i++)
+        inner_count = MAX(inner_count, r->parents[i].inner_count);
+    return r->parentage.unexplained_blocks > inner_count;
+}
+
+// `count` lost nodes of one inode. Returns the blocks that it gets back.
+static uint64_t survey_file(const struct reconnection *r, const struct lost_node *lost,
+                            size_t count, bool notes_gaps, bool notes_data)
+{
+    struct survey survey = {.r = r, .notes_gaps = notes_gaps};
+    for (survey.lost = lost; survey.lost < lost + count; survey.lost++) {
+        const struct map_place *place = &survey.lost->place;
+        if (!maps_data(r->check, survey.lost) || !is_destroyed(r, survey.lost))
+            continue;
+        survey.at = place->low;
+        survey.has_data = false;
+        survey_lost(&survey, place->block);
+        end_gap(&survey, survey.lost->next_block);
+        if (notes_data && survey.has_data)
+            losses_add_uncertain_range(r->check, lost->inode, place->low, survey.lost->next_block);
+    }
+    return survey.block_count;
+}
+
+// Nothing is lost if the file's block count is reached, or falls short by one block: a leaf with
+// data takes two.
 static void note_losses(const struct reconnection *r, const struct lost_node *lost, size_t count)
 {
-    struct survey survey = {.r = r};
-    for (int pass = 0; pass < 2; pass++) {
-        for (survey.lost = lost; survey.lost < lost + count; survey.lost++) {
-            if (!maps_data(r->check, survey.lost) || !is_destroyed(r, survey.lost))
-                continue;
-            survey.at = survey.lost->place.low;
-            survey_lost(&survey, survey.lost->place.block);
-            end_gap(&survey, survey.lost->next_block);
-        }
-        if (lost->missing_blocks != UINT64_MAX && survey.block_count + 1 >= lost->missing_blocks)
-            return;
-        survey.notes_gaps = true;
-    }
+    bool has_map = inode_table_find(&r->check->inodes, lost->inode)->seen & INODE_SEEN_MAP_TREE;
+    bool is_complete = lost->missing_blocks != UINT64_MAX &&
+                       survey_file(r, lost, count, false, false) + 1 >= lost->missing_blocks;
+    bool is_certain =
+        !r->may_lack_leaves && (!has_map || (is_complete && !r->parentage.assumes_families));
+    survey_file(r, lost, count, !is_complete, !is_certain);
 }
 
 static void note_all_losses(const struct reconnection *r)
@@ -351,6 +381,7 @@ int repair_reconnect(struct check *check)
         result = restore(&r, &r.parentage.parents[i], &r.parents[i]);
     if (result == 0) {
         check->has_reconnected = true;
+        r.may_lack_leaves = may_lack_leaves(&r);
         note_all_losses(&r);
         result = write_parents(&r);
     }

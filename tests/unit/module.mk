@@ -374,6 +374,11 @@ tests/unit/test_fsck_rounds_SOURCES   := tests/unit/fsck/test_fsck_rounds.c $(OP
 tests/unit/test_fsck_rounds_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_fsck_rounds_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_parentage
+tests/unit/test_parentage_SOURCES   := tests/unit/fsck/test_parentage.c
+tests/unit/test_parentage_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_parentage_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_chunk_cache
 tests/unit/test_chunk_cache_SOURCES   := tests/unit/fs/check/test_chunk_cache.c
 tests/unit/test_chunk_cache_LIBRARIES := fsck fs base

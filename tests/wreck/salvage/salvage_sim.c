@@ -25,6 +25,7 @@ struct tally {
     struct row {
         uint64_t trials, best_trials; // of those, the ones with the least possible loss
         uint64_t least_blocks, lost_blocks;
+        uint64_t uncertain_trials, uncertain_blocks; // that were saved
     } rows[SALVAGE_KINDS][DAMAGES];
 };
 
@@ -35,7 +36,7 @@ struct trial {
     struct sim_disk *lun;
     uint64_t destroyed[RUN_BLOCKS_MAX];
     unsigned number, destroyed_count;
-    uint64_t least_blocks, lost_blocks;
+    uint64_t least_blocks, lost_blocks, uncertain_blocks;
     bool has_lost_counts; // the trees of a group are damaged
 };
 
@@ -133,11 +134,12 @@ static bool are_equal(const struct losses *a, const struct losses *b)
     return a->count == b->count && a->is_complete && b->is_complete;
 }
 
-static bool lists_block(const struct losses *losses, uint64_t inode, uint64_t block)
+static bool lists_block(const struct losses *losses, enum loss_kind kind, uint64_t inode,
+                        uint64_t block)
 {
     for (const struct loss *loss = losses->all; loss < losses->all + losses->count; loss++) {
-        if (loss->kind == LOSS_DATA && loss->inode == inode &&
-            loss->offset <= block * BLOCK_BYTES && block * BLOCK_BYTES < loss->end)
+        if (loss->kind == kind && loss->inode == inode && loss->offset <= block * BLOCK_BYTES &&
+            block * BLOCK_BYTES < loss->end)
             return true;
     }
     return false;
@@ -173,12 +175,19 @@ static void judge_file(struct trial *trial, unsigned index, const struct losses 
         if (is_doomed && after.blocks[block] != 0 && trial->kind != SALVAGE_ANY)
             maps_fail(w, "trial %u: inode %llu has adopted the stale leaf %llu", trial->number,
                       (ull)file->inode, (ull)after.leaves[block]);
+        bool is_uncertain = lists_block(losses, LOSS_CERTAINTY, file->inode, block);
+        trial->uncertain_blocks += is_uncertain && after.blocks[block] != 0;
+        if (is_doomed && after.blocks[block] != 0 && !is_uncertain)
+            maps_fail(w, "trial %u: inode %llu has the stale leaf %llu, which is not listed",
+                      trial->number, (ull)file->inode, (ull)after.leaves[block]);
         if (after.blocks[block] == before->blocks[block])
             continue;
         if (after.blocks[block] != 0)
             maps_fail(w, "trial %u: block %llu of inode %llu has wrong data, from leaf %llu",
                       trial->number, (ull)block, (ull)file->inode, (ull)after.leaves[block]);
-        if (!is_gone && !lists_block(losses, file->inode, block))
+        // Only a stale leaf can hide a loss, and then the block's own leaf is destroyed.
+        if (!is_gone && !lists_block(losses, LOSS_DATA, file->inode, block) &&
+            !(is_uncertain && is_doomed && trial->kind == SALVAGE_ANY))
             maps_fail(w, "trial %u: block %llu of inode %llu is lost, and not listed",
                       trial->number, (ull)block, (ull)file->inode);
         trial->lost_blocks++;
@@ -246,6 +255,8 @@ static void run_trial(struct trial *trial, enum harm harm, struct row *row)
         describe_trial(trial, w->trace);
     row->trials++;
     row->best_trials += trial->lost_blocks == trial->least_blocks;
+    row->uncertain_trials += trial->uncertain_blocks > 0;
+    row->uncertain_blocks += trial->uncertain_blocks;
     row->least_blocks += trial->least_blocks;
     row->lost_blocks += trial->lost_blocks;
     losses_deinit(&dry.losses);
@@ -312,9 +323,9 @@ static bool report(const void *, const void *sum, uint64_t first, uint64_t histo
     for (unsigned i = 0; i < SALVAGE_KINDS * DAMAGES; i++) {
         const struct row *row = &((const struct tally *)sum)->rows[i / DAMAGES][i % DAMAGES];
         printf("%s, %s: %" PRIu64 " of %" PRIu64 " trials lose the least possible; %" PRIu64
-               " blocks lost, least %" PRIu64 "\n",
+               " blocks lost, least %" PRIu64 "; %" PRIu64 " uncertain in %" PRIu64 " trials\n",
                kinds[i / DAMAGES], damages[i % DAMAGES], row->best_trials, row->trials,
-               row->lost_blocks, row->least_blocks);
+               row->lost_blocks, row->least_blocks, row->uncertain_blocks, row->uncertain_trials);
     }
     const struct row *rows = ((const struct tally *)sum)->rows[SALVAGE_SNAPSHOTS];
     uint64_t lost = rows[DAMAGE_RUN].lost_blocks + rows[DAMAGE_INNER_NODES].lost_blocks;

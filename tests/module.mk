@@ -65,7 +65,8 @@ tests/visibility_handles_LDLIBS  := -lcmocka
 tests/exerciser_SOURCES   := tests/cluster/programs/exerciser.c tests/cluster/programs/fight.c
 tests/exerciser_LIBRARIES := base
 
-TEST_PROGRAMS += tests/vhost_load tests/vhost_witness tests/vhost_mirror tests/vhost_vm
+TEST_PROGRAMS += tests/vhost_load tests/vhost_witness tests/vhost_mirror tests/vhost_vm tests/vhost_transfer
+tests/vhost_transfer_SOURCES  := tests/vhost/transfer.c tests/vhost/front.c
 tests/vhost_vm_SOURCES        := tests/vhost/vm.c tests/vhost/front.c
 tests/vhost_load_SOURCES      := tests/vhost/load.c tests/vhost/front.c
 tests/vhost_witness_SOURCES   := tests/vhost/witness.c tests/vhost/front.c

@@ -134,7 +134,8 @@ RING2_SIM_SOURCES := tests/sim/node/ring2_acl.c tests/sim/node/ring2_attributes.
                      tests/sim/node/ring2_history.c tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_lanes.c \
                      tests/sim/node/ring2_names.c tests/sim/node/ring2_node.c tests/sim/node/ring2_protection.c \
                      tests/sim/node/ring2_quota.c tests/sim/node/ring2_rows.c tests/sim/node/ring2_tree.c \
-                     tests/sim/node/ring2_unnamed.c tests/sim/node/ring2_volume.c tests/sim/lib/disk.c \
+                     tests/sim/node/ring2_unnamed.c tests/sim/node/ring2_unreadable.c \
+                     tests/sim/node/ring2_volume.c tests/sim/lib/disk.c \
                      tests/sim/lib/disk_pages.c tests/sim/lib/world.c tests/sim/mutation/sabotage_switch.c
 RING2_SIM_LIBRARIES := mkfs fsck fs dlm journal base
 

@@ -62,8 +62,7 @@ void ring2_fsck(struct ring2_history *history, struct world *world, struct sim_d
         ring2_fail(history, "fsck exits %d: %s", exit_code, output);
 }
 
-// Mounts the disk in a world of its own, compares, unmounts, checks the structures.
-static void look_at_disk(struct ring2_history *history, struct world *world, struct sim_disk *disk)
+void ring2_look_at_disk(struct ring2_history *history, struct world *world, struct sim_disk *disk)
 {
     struct ring2_node *node = malloc(sizeof(*node));
     CHECK(node != NULL);
@@ -121,7 +120,7 @@ static void look_at_copy(struct copy *copy, const struct sim_disk *disk)
     world_init(&copy->world, random_u64(&history->cut_random), copy->scheduler);
     copy->disk = sim_disk_clone(disk, &copy->world, &history->cut_random);
     sim_disk_set_hook(copy->disk, on_recovery_write, copy);
-    look_at_disk(history, &copy->world, copy->disk);
+    ring2_look_at_disk(history, &copy->world, copy->disk);
     if (history->result.is_failed)
         return; // coroutines may be left
     sim_disk_free(copy->disk);
@@ -136,6 +135,8 @@ void ring2_cut(struct ring2_history *history)
         ring2_damage(history, history->disk);
     if (history->options.node_count == 1 && random_one_in(&history->cut_random, 40))
         ring2_damage_met(history, history->disk);
+    if (history->options.node_count == 1)
+        ring2_unreadable(history, history->disk);
     if (history->result.is_failed)
         return;
     if (random_one_in(&history->cut_random, 4))

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "fs/check/check.h"
 #include "fsck/check_run.h"
+#include "fsck/repair/losses.h"
 #include "tests/sim/node/ring2_fsck.h"
 
 struct fsck_run {
@@ -66,4 +67,23 @@ int ring2_fsck_open_and_repair(const struct ring2_fsck_opener *opener, struct wo
 {
     static const struct fsck_options options = {.path = "disk", .is_yes = true, .is_forced = true};
     return run_with(&options, opener, world, disk, output, output_bytes);
+}
+
+static int ask_for_losses(void *losses, struct check *check)
+{
+    check->losses = losses;
+    return 0;
+}
+
+int ring2_fsck_count_losses(struct world *world, struct sim_disk *disk, struct ring2_losses *losses,
+                            char *output, size_t output_bytes)
+{
+    struct losses list = {};
+    int status = ring2_fsck_open_and_repair(&(struct ring2_fsck_opener){ask_for_losses, &list},
+                                            world, disk, output, output_bytes);
+    *losses = (struct ring2_losses){.count = (unsigned)list.count};
+    for (size_t i = 0; i < list.count; i++)
+        losses->has_journal |= list.all[i].kind == LOSS_JOURNAL;
+    losses_deinit(&list);
+    return status;
 }

@@ -18,6 +18,14 @@ int ring2_fsck_run(struct world *world, struct sim_disk *disk, char *output, siz
 int ring2_fsck_repair(struct world *world, struct sim_disk *disk, char *output,
                       size_t output_bytes);
 
+// The same, and what its list of losses has.
+struct ring2_losses {
+    unsigned count;
+    bool has_journal; // the last changes to any file
+};
+int ring2_fsck_count_losses(struct world *world, struct sim_disk *disk, struct ring2_losses *losses,
+                            char *output, size_t output_bytes);
+
 // What precedes the check, as fsck/rescue.h does in the program. 0, or the run ends.
 struct check;
 struct ring2_fsck_opener {

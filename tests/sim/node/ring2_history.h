@@ -17,7 +17,7 @@
 //                   against both          ring2_files.c       content, by the core
 //   ring2_fsck.c    the structures        ring2_cut.c         a power cut, its recovery cut again
 //   ring2_rows.c    proof of what was done    ring2_unnamed.c  files without a name
-//                                         ring2_acl.c         access control lists
+//   ring2_unreadable.c  bad sectors       ring2_acl.c         access control lists
 //                                         ring2_protection.c  immutable, append-only
 //                                         ring2_quota.c       limits
 //                                         ring2_volume.c      label and size of the volume
@@ -163,6 +163,10 @@ void ring2_cut(struct ring2_history *history);
 void ring2_damage(struct ring2_history *history, const struct sim_disk *disk);
 // The same with two nodes, one of whose blocks goes bad while they are mounted.
 void ring2_damage_met(struct ring2_history *history, const struct sim_disk *disk);
+// Now and then the same with a range that the medium has lost.
+void ring2_unreadable(struct ring2_history *history, const struct sim_disk *disk);
+// Mounts a copy in its own world, compares it as after a crash, unmounts, checks the structures.
+void ring2_look_at_disk(struct ring2_history *history, struct world *world, struct sim_disk *disk);
 
 // One operation of a client, of any kind. From a coroutine.
 void ring2_client_step(struct ring2_client *client);

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "fs/format/format_map.h"
@@ -193,6 +194,7 @@ static int add_node(struct walk *walk, const struct way *way, const struct forma
         return add_leaf(walk, way, node);
     unsigned skipped = MAX(count_up_to(node, &first), 1) - 1, count = node->item_count - skipped;
     unsigned wanted = MIN(count, way->budget);
+    CHECK(wanted > 0); // format_node_open refuses an empty inner node
     const struct way below = {way->marks, way->is_shared, way->weight * count / wanted,
                               way->budget / wanted};
     int result = 0;

@@ -135,8 +135,7 @@ void ring2_cut(struct ring2_history *history)
         ring2_damage(history, history->disk);
     if (history->options.node_count == 1 && random_one_in(&history->cut_random, 40))
         ring2_damage_met(history, history->disk);
-    if (history->options.node_count == 1)
-        ring2_unreadable(history, history->disk);
+    ring2_unreadable(history, history->disk);
     if (history->result.is_failed)
         return;
     if (random_one_in(&history->cut_random, 4))

@@ -329,7 +329,7 @@ static bool report(const void *, const void *sum, uint64_t first, uint64_t histo
     }
     const struct row *rows = ((const struct tally *)sum)->rows[SALVAGE_SNAPSHOTS];
     uint64_t lost = rows[DAMAGE_RUN].lost_blocks + rows[DAMAGE_INNER_NODES].lost_blocks;
-    return histories < VOLUMES_FOR_A_MEAN || lost <= rows[DAMAGE_RUN].least_blocks * 2;
+    return histories < VOLUMES_FOR_A_MEAN || lost <= rows[DAMAGE_RUN].least_blocks * 8 / 5;
 }
 
 int main(int argc, char **argv)

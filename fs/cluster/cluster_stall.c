@@ -106,7 +106,7 @@ static void note_own_requests(struct cluster *cluster, uint64_t now_ns)
 }
 
 // Since when the peer has blocked this node, or 0. A callback stays with the holder of a lock after
-// the request was cancelled, so a lock counts only on a node that is still waiting (rule 140).
+// the request was cancelled, so a lock counts only on a node that is still waiting (rule 142).
 static uint64_t blocked_since_ns(const struct cluster *cluster, const struct cluster_peer *peer)
 {
     if (peer->blocking_since_ns == 0 || !peer->blocks_only_locks)

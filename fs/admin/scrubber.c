@@ -11,6 +11,7 @@
 #include "base/event_log.h"
 #include "base/runtime/coroutine.h"
 #include "fs/admin/data_scrub.h"
+#include "fs/allocator/allocator_settle.h"
 #include "fs/cache/cache.h"
 #include "fs/files/live_inode.h"
 #include "fs/format/format_decode.h"
@@ -93,6 +94,8 @@ static int take(void *context, const struct scrub_object *objects, size_t count)
 static void drop(void *context)
 {
     struct scrubber *scrubber = context;
+    if (lock_set_find(&scrubber->held, lock_name_ag_map()) != NULL)
+        allocator_settle_map(scrubber->volume->allocator);
     lock_set_release(&scrubber->held);
 }
 

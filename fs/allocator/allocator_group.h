@@ -69,7 +69,8 @@ struct allocator_settler {
     struct environment_timer timer; // first
     struct allocator *allocator;
     bool is_armed, is_running, is_stopped;
-    bool is_map_changed; // this node has initialised a group
+    bool may_have_map_lock;
+    bool may_lack_room; // in its own initialized groups
 };
 
 // For groups that nobody has used yet, on a volume of so many groups and slots.
@@ -174,16 +175,13 @@ int allocator_map_initialise(struct volume *volume, uint32_t number, unsigned fl
 // Finds a group (own ones or others) that this node does not know as initialised, and makes it one.
 // -ENOENT if there is none. No group is held. Waits.
 int allocator_map_add_group(struct volume *volume, bool own, unsigned flags);
+// Initializes own groups until they have a group's size free, or none is left. False if it has to
+// be repeated later. No lock is held. Waits, but only briefly for locks.
+bool allocator_map_prepare(struct volume *volume);
 
 // Whether the volume has more than `block_count` blocks now; reads the superblock. Waits.
 // (allocator_summary.c)
 bool allocator_has_grown(struct volume *volume, uint64_t block_count);
-
-// --- telling (allocator_settle.c) --------------------------------------------------------------
-
-// A group's total changed, or the map did.
-void allocator_settle_later(struct allocator *allocator);
-void allocator_settle_map(struct allocator *allocator);
 
 // --- holding (allocator_hold.c) --------------------------------------------------------------
 

@@ -7,6 +7,7 @@
 #include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/allocator/allocator_group.h"
+#include "fs/allocator/allocator_settle.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"

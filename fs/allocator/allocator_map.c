@@ -8,7 +8,9 @@
 #include "base/block/block_device.h"
 #include "base/sabotage.h"
 #include "fs/allocator/allocator_group.h"
+#include "fs/allocator/allocator_settle.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"
 
@@ -115,7 +117,6 @@ static int initialise_locked(struct volume *volume, uint32_t number)
     }
     journal_transaction_end(handle);
     volume->allocator->states[number] |= GROUP_KNOWN;
-    allocator_settle_map(volume->allocator);
     return 0;
 }
 
@@ -141,6 +142,7 @@ static int with_map(struct volume *volume, uint32_t number, enum lock_mode mode,
         cluster_lock_release(lock, mode);
     }
     cluster_lock_put(lock);
+    allocator_settle_map(volume->allocator);
     return result;
 }
 
@@ -215,4 +217,56 @@ int allocator_map_add_group(struct volume *volume, bool own, unsigned flags)
         return result;
     }
     return -ENOENT;
+}
+
+// --- groups ahead of their use (rule 137) --------------------------------------------------------
+
+static bool is_awaited(struct volume *volume, uint32_t number)
+{
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_ag(number));
+    bool is_coming = cluster_lock_is_coming(lock);
+    cluster_lock_put(lock);
+    return is_coming;
+}
+
+// The own group to initialize next; GROUP_NONE if there is none, or no need. A group whose lock has
+// not arrived counts for nothing. Headers are read only while an unused group is left.
+static uint32_t next_to_prepare(struct volume *volume)
+{
+    struct allocator *allocator = volume->allocator;
+    const struct geometry *g = &volume->geometry;
+    uint64_t room = 0, wanted = UINT64_C(1) << g->ag_block_shift;
+    uint32_t unused = volume->slot;
+    while (unused < g->ag_count &&
+           (allocator_is_known(allocator, unused) || is_awaited(volume, unused)))
+        unused += g->slot_count;
+    if (unused >= g->ag_count)
+        return GROUP_NONE;
+    for (uint32_t i = volume->slot; i < g->ag_count && room < wanted; i += g->slot_count) {
+        if (allocator->states[i] != GROUP_KNOWN)
+            continue;
+        if (allocator->settler.is_stopped)
+            return GROUP_NONE;
+        if (allocator->hints.free_counts[i] == HINT_UNKNOWN)
+            allocator_hints_read(allocator, i);
+        uint64_t count = allocator_hints_room(allocator, i, ALLOCATOR_FOR_DATA);
+        room += count > 0 && !is_awaited(volume, i) ? count : 0;
+    }
+    return room < wanted ? unused : GROUP_NONE;
+}
+
+// Other errors have been logged, and the next allocation that needs the map reports them.
+bool allocator_map_prepare(struct volume *volume)
+{
+    int result = 0;
+    while (result == 0 && !volume->allocator->settler.is_stopped) {
+        uint32_t number = next_to_prepare(volume);
+        if (number == GROUP_NONE)
+            break;
+        if (!freeze_try_enter(volume->freeze))
+            return false;
+        result = allocator_map_initialise(volume, number, lock_patience(LOCK_PATIENCE_BRIEF));
+        freeze_leave(volume->freeze);
+    }
+    return result != -EINPROGRESS;
 }

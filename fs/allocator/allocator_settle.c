@@ -7,6 +7,11 @@
 //
 // A busy group is left alone: each write-back costs a commit and holds the lock for some writes;
 // the journal's own checkpoint tells its totals now and then.
+//
+// The same timer initializes groups ahead of their use, and releases the group map's lock, which
+// this node could not do any more once it has stalled (rule 137).
+#include "fs/allocator/allocator_settle.h"
+
 #include <errno.h>
 
 #include "base/check.h"
@@ -25,7 +30,8 @@ static void arm(struct allocator *allocator)
 {
     struct allocator_settler *settler = &allocator->settler;
     struct environment *environment = allocator->volume->environment;
-    if (settler->is_armed || settler->is_running || settler->is_stopped)
+    if (settler->is_armed || settler->is_running || settler->is_stopped ||
+        allocator->volume->options.is_local)
         return;
     settler->is_armed = true;
     settler->timer.fire = fire;
@@ -35,14 +41,25 @@ static void arm(struct allocator *allocator)
 
 void allocator_settle_later(struct allocator *allocator)
 {
-    if (!allocator->volume->options.is_local)
-        arm(allocator);
+    allocator->settler.may_lack_room = allocator->volume->journal != NULL;
+    arm(allocator);
 }
 
 void allocator_settle_map(struct allocator *allocator)
 {
-    allocator->settler.is_map_changed = true;
-    allocator_settle_later(allocator);
+    allocator->settler.may_have_map_lock = true;
+    arm(allocator);
+}
+
+// The release writes the map in place. False once the lock is neither here nor on its way.
+static bool give_back_map_lock(struct volume *volume)
+{
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_ag_map());
+    bool may_stay = cluster_lock_is_cached(lock, LOCK_SHARED) || cluster_lock_is_coming(lock) ||
+                    cluster_lock_is_going(lock);
+    cluster_lock_give_back(lock);
+    cluster_lock_put(lock);
+    return may_stay;
 }
 
 // False if somebody here is at what the lock protects; else it is in place now.
@@ -89,8 +106,13 @@ static void settle(void *argument)
     struct allocator_settler *settler = &allocator->settler;
     struct volume *volume = allocator->volume;
     bool is_again = false;
-    if (settler->is_map_changed)
-        settler->is_map_changed = !write_back(volume, lock_name_ag_map());
+    if (settler->may_lack_room && volume_check(volume) == 0) {
+        settler->may_lack_room = false; // an allocation may set it meanwhile
+        if (!allocator_map_prepare(volume))
+            settler->may_lack_room = true;
+    }
+    if (settler->may_have_map_lock)
+        settler->may_have_map_lock = give_back_map_lock(volume);
     for (uint32_t i = 0; i < volume->geometry.ag_count && !settler->is_stopped; i++) {
         is_again = settle_group(volume, i) || is_again;
         if (i % 1024 == 1023)
@@ -98,7 +120,8 @@ static void settle(void *argument)
     }
     settler->is_running = false;
     wait_queue_wake_all(volume->scheduler, &allocator->released);
-    if ((is_again || settler->is_map_changed) && volume_check(volume) == 0)
+    is_again = is_again || settler->may_lack_room || settler->may_have_map_lock;
+    if (is_again && volume_check(volume) == 0)
         arm(allocator);
 }
 

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 
 #include "base/sabotage.h"
+#include "fs/allocator/allocator_settle.h"
 #include "fs/files/awaited_disks.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
@@ -176,6 +177,8 @@ int operation_open(struct volume *volume, uint64_t number, int flags, struct ope
     if (result != 0) {
         operation_release(volume, *file);
         *file = NULL;
+    } else if ((flags & O_ACCMODE) != O_RDONLY) {
+        allocator_settle_later(volume->allocator);
     }
     return result;
 }

@@ -44,6 +44,8 @@ struct trial {
     void (*request)(struct trial *t, unsigned number);
     unsigned request_count;
     unsigned work_step; // of paying debts, before which the stall begins; 0: there are none
+    void (*stall_young)(void *trial); // on a young volume,
+    unsigned group_count;             // where the guest then fills so many groups
     struct open_file *disk;
     struct receipts *receipts;
     uint8_t *block;
@@ -360,6 +362,97 @@ static void test_write_waits_if_there_is_no_other_space(void **state)
     assert_in_range(measure(t), STALL_MS / 2, STALL_MS + WAIT_MS_MAX);
 }
 
+// --- a young volume ------------------------------------------------------------------------------
+
+static void allocate_blocks(struct trial *t, struct open_file *file, unsigned node, uint64_t count)
+{
+    for (uint64_t block = 0; block < count; block += 64) {
+        uint64_t began_ns = t->w->world.now_ns;
+        CHECK(operation_allocate(volume_of(t, node), file, 0, block * BLOCK_BYTES,
+                                 64 * BLOCK_BYTES) == 0);
+        t->longest_ms = MAX(t->longest_ms, (t->w->world.now_ns - began_ns) / HANDOFF_MS);
+    }
+}
+
+// C keeps the locks that it has cached, and takes no other.
+static void stall_as_it_is(void *argument)
+{
+    struct trial *t = argument;
+    struct lock_name names[HELD_MAX];
+    struct cluster_lock *locks[HELD_MAX];
+    bool is_held[HELD_MAX];
+    size_t count = list_locks(t, names);
+    for (size_t i = 0; i < count; i++) {
+        locks[i] = cluster_lock_get(volume_of(t, C)->locks, names[i]);
+        is_held[i] = cluster_lock_is_cached(locks[i], LOCK_SHARED);
+        CHECK(!is_held[i] || cluster_lock_acquire(locks[i], LOCK_SHARED, 0) == 0);
+    }
+    handoff_sleep(t->w, STALL_MS * HANDOFF_MS);
+    for (size_t i = 0; i < count; i++) {
+        if (is_held[i])
+            cluster_lock_release(locks[i], LOCK_SHARED);
+        cluster_lock_put(locks[i]);
+    }
+}
+
+// The guest has only opened its disk when C stalls. C is the last node that has initialized a
+// group.
+static void run_young_trial(void *argument)
+{
+    struct trial *t = argument;
+    uint64_t group_blocks = UINT64_C(1) << volume_of(t, A)->geometry.ag_block_shift;
+    struct open_file *other = handoff_create(t->w, C, SMALL);
+    handoff_close(t->w, C, handoff_create(t->w, C, DISK));
+    t->disk = handoff_open(t->w, A, DISK, O_RDWR);
+    handoff_sleep(t->w, 3000 * HANDOFF_MS);
+    allocate_blocks(t, other, C, 2 * group_blocks);
+    handoff_sleep(t->w, 3000 * HANDOFF_MS);
+    CHECK(operation_allocate(volume_of(t, A), t->disk, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                             0, BLOCK_BYTES) == 0);
+    t->longest_ms = 0;
+    t->free_group = UINT32_MAX;
+    coroutine_start(t->w->world.scheduler, "stall", t->stall_young, t);
+    handoff_sleep(t->w, 500 * HANDOFF_MS);
+    allocate_blocks(t, t->disk, A, t->group_count * group_blocks);
+    handoff_sleep(t->w, STALL_MS * HANDOFF_MS);
+    handoff_close(t->w, A, t->disk);
+    handoff_close(t->w, C, other);
+}
+
+static void stall_in_group_map(void *argument)
+{
+    struct trial *t = argument;
+    struct cluster_lock *lock = cluster_lock_get(volume_of(t, C)->locks, lock_name_ag_map());
+    CHECK(cluster_lock_acquire(lock, LOCK_EXCLUSIVE, 0) == 0);
+    delay_messages(t);
+    handoff_sleep(t->w, STALL_MS * HANDOFF_MS);
+    cluster_lock_release(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+}
+
+static uint64_t measure_young(void (*stall_young)(void *trial), unsigned group_count)
+{
+    struct trial t = {.w = handoff_world_new(1, HANDOFF_MS, true),
+                      .stall_young = stall_young,
+                      .group_count = group_count};
+    ring2_run(&t.w->world, run_young_trial, &t);
+    print_message("the longest request took %llu ms\n", (unsigned long long)t.longest_ms);
+    assert_true(handoff_world_free(t.w));
+    return t.longest_ms;
+}
+
+static void test_idle_host_does_not_keep_the_group_map(void **state)
+{
+    (void)state;
+    assert_in_range(measure_young(stall_as_it_is, 5), 0, WAIT_MS_MAX);
+}
+
+static void test_a_group_is_initialized_ahead(void **state)
+{
+    (void)state;
+    assert_in_range(measure_young(stall_in_group_map, 1), 0, WAIT_MS_MAX);
+}
+
 static int run_unit_tests(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +463,8 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_zeroing_does_not_wait_for_counts),
         cmocka_unit_test(test_idle_guest_keeps_an_unlimited_quota),
         cmocka_unit_test(test_write_waits_if_there_is_no_other_space),
+        cmocka_unit_test(test_idle_host_does_not_keep_the_group_map),
+        cmocka_unit_test(test_a_group_is_initialized_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -370,7 +370,7 @@ static void report_mismatch(struct cache *cache, const struct cache_identity *ex
         (unsigned long long)le64_get(found->owner), (unsigned long long)le64_get(found->address));
 }
 
-static int verify(struct cache *cache, const struct cache_identity *identity, const void *bytes)
+int cache_verify(struct cache *cache, const struct cache_identity *identity, const void *bytes)
 {
     struct block_expectation expected = {
         .format_id = cache->config.format_id,
@@ -401,7 +401,7 @@ static int read_bytes(struct cache *cache, const struct cache_identity *identity
         return -ERROR_BLOCK_RANGE;
     int result = medium_read(cache->config.device, cache->config.scheduler, identity->address, 1,
                              bytes, NULL);
-    return result != 0 ? result : verify(cache, identity, bytes);
+    return result != 0 ? result : cache_verify(cache, identity, bytes);
 }
 
 static void log_failure(struct cache *cache, const struct cache_identity *identity,
@@ -603,7 +603,7 @@ void cache_offer(struct cache *cache, const struct cache_identity *identity, con
 void cache_offer_unverified(struct cache *cache, const struct cache_identity *identity,
                             const void *bytes)
 {
-    if (verify(cache, identity, bytes) == 0)
+    if (cache_verify(cache, identity, bytes) == 0)
         cache_offer(cache, identity, bytes);
 }
 

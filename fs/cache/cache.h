@@ -109,6 +109,8 @@ bool cache_contradicts(struct cache *cache, const struct cache_identity *identit
 // no lock or do not know what stands there: a torn read is tried once more and then answered with
 // its error, not logged (rule 36). Waits.
 int cache_read_unlocked(struct cache *cache, const struct cache_identity *identity, void *buffer);
+// The same check for a block that the caller has read from the device. Does not log or wait.
+int cache_verify(struct cache *cache, const struct cache_identity *identity, const void *bytes);
 
 // What the caller just read with cache_read_unlocked, having held `identity->lock` since before:
 // kept as if the cache had read it, without reading it again. `bytes` stays the caller's. Does not

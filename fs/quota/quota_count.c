@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The volume stands still meanwhile, on all nodes, and it takes one block for each file: so several
-// readers share the work. What one finds in a directory the others read.
+// The volume is frozen meanwhile, on all nodes, and each file costs one block. So the walk goes in
+// rounds. A round sorts the blocks that were found before, and several readers fetch them in spans:
+// one request for all that lie close together. What these blocks refer to is left to a later round.
 #include "fs/quota/quota_count.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/block/block_device.h"
@@ -17,11 +19,16 @@
 #include "fs/volume/volume.h"
 
 enum { PAUSE_INODES = 64, READERS = 16 };
+enum { ROUND_BLOCKS_MAX = 1 << 18 }; // limits how long the sort keeps the thread
+enum { SPAN_BLOCKS = 128, GAP_BLOCKS = 8 };
 
-// An inode that is still to be read.
+// An inode or a tree node that is still to be read.
 struct found {
-    uint64_t number;
-    bool is_orphan;
+    uint64_t block;
+    uint64_t owner; // of an inode: itself
+    enum block_type type;
+    int16_t level;  // of a node, as its parent says
+    bool is_orphan; // an orphan list leads to it
 };
 
 // A file of several names, which counts once; or a directory, which has one.
@@ -34,10 +41,11 @@ struct walk {
     struct quota_count *count;
     struct found *found; // a stack
     size_t found_count, found_capacity;
+    struct found *round; // by block
+    size_t round_count, taken_count;
     struct met *met;       // by number
     unsigned reader_count; // that have not ended
-    unsigned busy_count;   // that may find more
-    struct wait_queue changed;
+    struct wait_queue ended;
     int result; // the first error ends it
 };
 
@@ -90,90 +98,41 @@ static int add_inode(struct quota_count *count, const struct format_inode *inode
 
 // --- blocks --------------------------------------------------------------------------------------
 
-static int read_block(struct walk *walk, uint64_t address, uint64_t owner, enum block_type type,
-                      void *buffer)
+static struct cache_identity identity_of(const struct found *found)
+{
+    return (struct cache_identity){
+        .address = found->block, .owner = found->owner, .type = found->type};
+}
+
+static int read_block(struct walk *walk, const struct found *found, void *buffer)
 {
     struct cache *cache = walk->count->volume->cache;
-    struct cache_identity identity = {.address = address, .owner = owner, .type = type};
+    struct cache_identity identity = identity_of(found);
     int result = cache_read_unlocked(cache, &identity, buffer);
     return error_is_check(result)
-               ? cache_report_damage(cache, result, "block %llu: %s", (unsigned long long)address,
-                                     error_text(result))
+               ? cache_report_damage(cache, result, "block %llu: %s",
+                                     (unsigned long long)found->block, error_text(result))
                : result;
 }
 
-static int read_inode(struct walk *walk, uint64_t number, void *buffer, struct format_inode *inode)
+static int push(struct walk *walk, struct found found)
 {
-    struct volume *volume = walk->count->volume;
-    const char *reason = NULL;
-    if (!geometry_is_data_range(&volume->geometry, number, 1))
+    if (!geometry_is_data_range(&walk->count->volume->geometry, found.block, 1))
         return -ERROR_BLOCK_RANGE;
-    int result = read_block(walk, number, number, BLOCK_TYPE_INODE, buffer);
-    if (result != 0)
-        return result;
-    result = format_inode_decode(buffer, &volume->geometry, inode, &reason);
-    return result == 0 ? 0
-                       : cache_report_damage(volume->cache, result, "inode %llu: %s",
-                                             (unsigned long long)number, reason);
-}
-
-// --- trees ---------------------------------------------------------------------------------------
-
-// The leaves' items, in order, of a tree whose root's area this is.
-struct scan {
-    struct walk *walk;
-    uint64_t owner;
-    int (*item)(struct walk *walk, const struct format_item *item);
-};
-
-static int scan_area(const struct scan *scan, const void *area, size_t area_bytes, int level);
-
-static int scan_child(const struct scan *scan, uint64_t block, int level)
-{
-    const struct geometry *g = &scan->walk->count->volume->geometry;
-    if (!geometry_is_data_range(g, block, 1))
-        return -ERROR_BLOCK_RANGE;
-    struct tree_block_disk *node = block_buffer_new(BLOCK_BYTES);
-    int result = read_block(scan->walk, block, scan->owner, BLOCK_TYPE_TREE_NODE, node);
-    if (result == 0)
-        result = scan_area(scan, node->area, sizeof(node->area), level);
-    free(node);
-    return result;
-}
-
-// `level`: what its parent asks for; negative: a root. It falls with each step, so there is no
-// loop.
-static int scan_area(const struct scan *scan, const void *area, size_t area_bytes, int level)
-{
-    struct format_node node;
-    const char *reason = NULL;
-    int result = format_node_open(&node, area, area_bytes, &reason);
-    if (result == 0 && level >= 0 && node.level != level) {
-        result = -ERROR_CORRUPT_TREE;
-        reason = "a tree node has the wrong level";
-    }
-    if (result != 0)
-        return cache_report_damage(scan->walk->count->volume->cache, result, "tree of %llu: %s",
-                                   (unsigned long long)scan->owner, reason);
-    for (unsigned i = 0; i < node.item_count && result == 0; i++) {
-        struct format_item item = format_node_item(&node, i);
-        result = node.level > 0 ? scan_child(scan, format_node_child(&node, i), node.level - 1)
-                                : scan->item(scan->walk, &item);
-    }
-    return result;
-}
-
-// --- inodes --------------------------------------------------------------------------------------
-
-static void push(struct walk *walk, uint64_t number, bool is_orphan)
-{
     if (walk->found_count == walk->found_capacity) {
         walk->found_capacity = walk->found_capacity == 0 ? 1024 : walk->found_capacity * 2;
         walk->found = memory_resize(walk->found, walk->found_capacity, sizeof(*walk->found));
     }
-    walk->found[walk->found_count++] = (struct found){number, is_orphan};
-    wait_queue_wake_one(walk->count->volume->scheduler, &walk->changed);
+    walk->found[walk->found_count++] = found;
+    return 0;
 }
+
+static int push_inode(struct walk *walk, uint64_t number, bool is_orphan)
+{
+    return push(walk, (struct found){number, number, BLOCK_TYPE_INODE, .is_orphan = is_orphan});
+}
+
+// --- trees ---------------------------------------------------------------------------------------
 
 static int find_entry(struct walk *walk, const struct format_item *item)
 {
@@ -184,16 +143,41 @@ static int find_entry(struct walk *walk, const struct format_item *item)
     int result = format_dirent_decode(item, &entry, &reason);
     if (result != 0)
         return cache_report_damage(walk->count->volume->cache, result, "%s", reason);
-    push(walk, entry.inode, false);
-    return 0;
+    return push_inode(walk, entry.inode, false);
 }
 
 static int find_orphan(struct walk *walk, const struct format_item *item)
 {
-    if (item->key.kind == ITEM_ORPHAN)
-        push(walk, item->key.major, true);
-    return 0;
+    return item->key.kind == ITEM_ORPHAN ? push_inode(walk, item->key.major, true) : 0;
 }
+
+// A node of a directory or an orphan list, which is stored in the block `in`. The level falls with
+// each step, so there is no loop.
+static int scan_area(struct walk *walk, const struct found *in, const void *area, size_t area_bytes)
+{
+    struct format_node node;
+    const char *reason = NULL;
+    int result = format_node_open(&node, area, area_bytes, &reason);
+    if (result == 0 && in->type == BLOCK_TYPE_TREE_NODE && node.level != in->level) {
+        result = -ERROR_CORRUPT_TREE;
+        reason = "a tree node has the wrong level";
+    }
+    if (result != 0)
+        return cache_report_damage(walk->count->volume->cache, result, "tree of %llu: %s",
+                                   (unsigned long long)in->owner, reason);
+    for (unsigned i = 0; i < node.item_count && result == 0; i++) {
+        struct format_item item = format_node_item(&node, i);
+        if (node.level == 0)
+            result = in->is_orphan ? find_orphan(walk, &item) : find_entry(walk, &item);
+        else
+            result = push(walk, (struct found){format_node_child(&node, i), in->owner,
+                                               BLOCK_TYPE_TREE_NODE, (int16_t)(node.level - 1),
+                                               in->is_orphan});
+    }
+    return result;
+}
+
+// --- inodes --------------------------------------------------------------------------------------
 
 static bool is_met_again(struct walk *walk, uint64_t number)
 {
@@ -213,73 +197,118 @@ static int refuse_second_place(const struct walk *walk, uint64_t number)
                                "directory %llu has two parents", (unsigned long long)number);
 }
 
-static int count_inode(struct walk *walk, const struct found *found, struct inode_disk *disk)
+static int count_inode(struct walk *walk, const struct found *found, const struct inode_disk *disk)
 {
+    struct volume *volume = walk->count->volume;
     struct format_inode inode;
-    int result = read_inode(walk, found->number, disk, &inode);
-    if (result != 0 || (found->is_orphan && inode.link_count > 0)) // in a truncation: it has a name
-        return result;
+    const char *reason = NULL;
+    int result = format_inode_decode(disk, &volume->geometry, &inode, &reason);
+    if (result != 0)
+        return cache_report_damage(volume->cache, result, "inode %llu: %s",
+                                   (unsigned long long)found->block, reason);
+    if (found->is_orphan && inode.link_count > 0) // in a truncation: it has a name
+        return 0;
     bool is_directory = S_ISDIR(inode.mode);
-    if ((is_directory || inode.link_count > 1) && is_met_again(walk, found->number))
-        return is_directory ? refuse_second_place(walk, found->number) : 0;
+    if ((is_directory || inode.link_count > 1) && is_met_again(walk, found->block))
+        return is_directory ? refuse_second_place(walk, found->block) : 0;
     result = add_inode(walk->count, &inode);
     if (result != 0 || !is_directory || found->is_orphan)
         return result;
-    struct scan scan = {walk, found->number, find_entry};
-    return scan_area(&scan, disk->root, sizeof(disk->root), -1);
+    return scan_area(walk, found, disk->root, sizeof(disk->root));
 }
 
 static int find_orphans(struct walk *walk, uint32_t slot)
 {
-    const struct geometry *g = &walk->count->volume->geometry;
+    struct found state = {geometry_slot_state_block(&walk->count->volume->geometry, slot), slot,
+                          BLOCK_TYPE_SLOT_STATE, .is_orphan = true};
     struct slot_state_disk *disk = block_buffer_new(BLOCK_BYTES);
-    struct scan scan = {walk, slot, find_orphan};
-    int result =
-        read_block(walk, geometry_slot_state_block(g, slot), slot, BLOCK_TYPE_SLOT_STATE, disk);
+    int result = read_block(walk, &state, disk);
     if (result == 0)
-        result = scan_area(&scan, disk->orphan_root, sizeof(disk->orphan_root), -1);
+        result = scan_area(walk, &state, disk->orphan_root, sizeof(disk->orphan_root));
     free(disk);
     return result;
 }
 
 // --- readers -------------------------------------------------------------------------------------
 
-// False: there is no more, and nobody is left who could find some.
-static bool take(struct walk *walk, struct found *found)
+// Unless `is_read`, or if `bytes` are invalid, the block is read alone. Only that read reports
+// errors, because a span also covers blocks that do not matter here.
+static int visit(struct walk *walk, const struct found *found, void *bytes, bool is_read)
 {
-    while (walk->result == 0 && walk->found_count == 0 && walk->busy_count > 0)
-        wait_queue_wait(walk->count->volume->scheduler, &walk->changed);
-    if (walk->result != 0 || walk->found_count == 0)
-        return false;
-    *found = walk->found[--walk->found_count];
-    return true;
+    struct cache_identity identity = identity_of(found);
+    const struct tree_block_disk *node = bytes;
+    bool is_valid = is_read && cache_verify(walk->count->volume->cache, &identity, bytes) == 0;
+    int result = is_valid ? 0 : read_block(walk, found, bytes);
+    if (result != 0)
+        return result;
+    return found->type == BLOCK_TYPE_INODE ? count_inode(walk, found, bytes)
+                                           : scan_area(walk, found, node->area, sizeof(node->area));
 }
 
-static void read_found(void *argument)
+// How many of the round's next blocks one request can read.
+static size_t measure_span(const struct walk *walk)
+{
+    const struct found *span = &walk->round[walk->taken_count];
+    size_t count = 1;
+    for (; walk->taken_count + count < walk->round_count; count++) {
+        uint64_t length = span[count].block - span[0].block + 1;
+        if (length > SPAN_BLOCKS || span[count].block - span[count - 1].block > GAP_BLOCKS ||
+            !geometry_is_data_range(&walk->count->volume->geometry, span[0].block, length))
+            break;
+    }
+    return count;
+}
+
+static int read_span(struct walk *walk, const struct found *span, size_t count)
+{
+    struct volume *volume = walk->count->volume;
+    size_t bytes = (size_t)(span[count - 1].block - span[0].block + 1) * BLOCK_BYTES;
+    uint8_t *buffer = block_buffer_new(bytes);
+    bool is_read = count > 1 && block_device_read(volume->device, volume->scheduler,
+                                                  span[0].block * BLOCK_BYTES, buffer, bytes) == 0;
+    int result = 0;
+    for (size_t i = 0; i < count && result == 0 && walk->result == 0; i++)
+        result =
+            visit(walk, &span[i], buffer + (span[i].block - span[0].block) * BLOCK_BYTES, is_read);
+    free(buffer);
+    return result;
+}
+
+static void read_spans(void *argument)
 {
     struct walk *walk = argument;
-    struct scheduler *scheduler = walk->count->volume->scheduler;
-    struct inode_disk *disk = block_buffer_new(BLOCK_BYTES);
-    struct found found;
-    while (take(walk, &found)) {
-        walk->busy_count++;
-        int result = count_inode(walk, &found, disk);
-        walk->busy_count--;
+    while (walk->result == 0 && walk->taken_count < walk->round_count) {
+        const struct found *span = &walk->round[walk->taken_count];
+        size_t count = measure_span(walk);
+        walk->taken_count += count;
+        int result = read_span(walk, span, count);
         if (walk->result == 0)
             walk->result = result;
     }
-    free(disk);
     walk->reader_count--;
-    wait_queue_wake_all(scheduler, &walk->changed);
+    wait_queue_wake_all(walk->count->volume->scheduler, &walk->ended);
 }
 
-static void read_all(struct walk *walk)
+static int compare_blocks(const void *left, const void *right)
+{
+    const struct found *a = left, *b = right;
+    return (a->block > b->block) - (a->block < b->block);
+}
+
+static void run_round(struct walk *walk)
 {
     struct scheduler *scheduler = walk->count->volume->scheduler;
-    for (walk->reader_count = 0; walk->reader_count < READERS; walk->reader_count++)
-        coroutine_start(scheduler, "quota scan", read_found, walk);
+    size_t count = MIN(walk->found_count, ROUND_BLOCKS_MAX);
+    walk->found_count -= count;
+    walk->round = memory_resize(walk->round, count, sizeof(*walk->round));
+    memcpy(walk->round, &walk->found[walk->found_count], count * sizeof(*walk->round));
+    qsort(walk->round, count, sizeof(*walk->round), compare_blocks);
+    walk->round_count = count;
+    walk->taken_count = 0;
+    for (walk->reader_count = 0; walk->reader_count < MIN(count, READERS); walk->reader_count++)
+        coroutine_start(scheduler, "quota scan", read_spans, walk);
     while (walk->reader_count > 0)
-        wait_queue_wait(scheduler, &walk->changed);
+        wait_queue_wait(scheduler, &walk->ended);
 }
 
 static void free_walk(struct walk *walk)
@@ -290,17 +319,19 @@ static void free_walk(struct walk *walk)
         free(met);
     }
     free(walk->found);
+    free(walk->round);
 }
 
 int quota_count_run(struct quota_count *count)
 {
     const struct geometry *g = &count->volume->geometry;
     struct walk walk = {.count = count};
-    wait_queue_init(&walk.changed);
-    push(&walk, g->root_inode, false);
+    wait_queue_init(&walk.ended);
+    walk.result = push_inode(&walk, g->root_inode, false);
     for (uint32_t slot = 0; slot < g->slot_count && walk.result == 0; slot++)
         walk.result = find_orphans(&walk, slot);
-    read_all(&walk);
+    while (walk.result == 0 && walk.found_count > 0)
+        run_round(&walk);
     free_walk(&walk);
     return walk.result;
 }

@@ -128,6 +128,59 @@ static void test_counts_what_is_there(void **state)
     operation_world_run(*state, counting);
 }
 
+enum { MANY_FILES = 1000 };
+
+// Returns the inode of the file in the middle.
+static uint64_t make_many(struct operation_world *w, const char *prefix, size_t block_count)
+{
+    uint64_t middle = 0;
+    for (unsigned i = 0; i < MANY_FILES; i++) {
+        struct attributes made;
+        TEXT(name, 32);
+        text_add(&name, "%s%u", prefix, i);
+        struct open_file *file = make_open(w, name.bytes, &made);
+        assert_true(block_count == 0 || write_blocks(w, file, 0, block_count) > 0);
+        assert_int_equal(operation_release(w->volume, file), 0);
+        middle = i == MANY_FILES / 2 ? made.inode : middle;
+    }
+    return middle;
+}
+
+static uint64_t reads_to_count(struct operation_world *w, uint64_t inodes, uint64_t blocks)
+{
+    uint64_t before = sim_disk_counts_get(w->disk).read_count;
+    assert_int_equal(switch_to(w, true), 0);
+    uint64_t reads = sim_disk_counts_get(w->disk).read_count - before;
+    print_message("%llu reads for %llu files\n", (unsigned long long)reads,
+                  (unsigned long long)inodes);
+    assert_int_equal(row_of(w, user).inodes, inodes);
+    assert_int_equal(row_of(w, user).blocks, blocks);
+    assert_int_equal(switch_to(w, false), 0);
+    return reads;
+}
+
+static void counting_many(void *argument)
+{
+    struct operation_world *w = argument;
+    uint64_t empty = reads_to_count(w, 0, 0);
+    uint64_t gap = make_many(w, "empty", 0);
+    assert_in_range(reads_to_count(w, MANY_FILES, 0), 0, empty + 30);
+    make_many(w, "small", 2);
+    assert_in_range(reads_to_count(w, 2 * MANY_FILES, 2 * MANY_FILES), 0, empty + 80);
+    // A lost sector between two inodes does not matter.
+    assert_int_equal(operation_unlink(w->volume, w->root, "empty500"), 0);
+    while (operation_reclaim(w->volume)) {
+    }
+    uint64_t sound = reads_to_count(w, 2 * MANY_FILES - 1, 2 * MANY_FILES);
+    sim_disk_lose(w->disk, gap * BLOCK, BLOCK);
+    assert_in_range(reads_to_count(w, 2 * MANY_FILES - 1, 2 * MANY_FILES), sound + 10, sound + 200);
+}
+
+static void test_reads_neighboring_inodes_at_once(void **state)
+{
+    operation_world_run(*state, counting_many);
+}
+
 // --- charged -------------------------------------------------------------------------------------
 
 static void charging(void *argument)
@@ -469,6 +522,33 @@ static void test_a_damaged_bucket_keeps_no_file(void **state)
     operation_world_run(world, counting_anew);
 }
 
+static uint64_t damaged_inode;
+
+static void begin_with_many_files(void *argument)
+{
+    damaged_inode = make_many(argument, "empty", 0);
+}
+
+static void refusing_to_count(void *argument)
+{
+    assert_int_equal(switch_to(argument, true), -ERROR_BLOCK_CHECKSUM);
+}
+
+static void counting_all_files(void *argument)
+{
+    reads_to_count(argument, MANY_FILES, 0);
+}
+
+static void test_a_damaged_inode_among_sound_ones_is_not_counted(void **state)
+{
+    struct operation_world *world = *state;
+    operation_world_run(world, begin_with_many_files);
+    flip(world, damaged_inode);
+    operation_world_run(world, refusing_to_count);
+    flip(world, damaged_inode);
+    operation_world_run(world, counting_all_files);
+}
+
 // --- errors of a path ----------------------------------------------------------------------------
 
 static void fail_reads_of(struct operation_world *w, uint64_t block, uint32_t operations)
@@ -597,6 +677,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_counts_what_is_there),
+        OPERATION_TEST(test_reads_neighboring_inodes_at_once),
         OPERATION_TEST(test_charges_and_gives_back),
         OPERATION_TEST(test_refuses_what_is_too_much),
         OPERATION_TEST(test_a_revert_is_charged_its_net_change),
@@ -607,6 +688,7 @@ int main(void)
         OPERATION_TEST(test_a_crash_keeps_the_sums),
         OPERATION_TEST(test_a_damaged_ledger_stops_nobody),
         OPERATION_TEST(test_a_damaged_bucket_keeps_no_file),
+        OPERATION_TEST(test_a_damaged_inode_among_sound_ones_is_not_counted),
         OPERATION_TEST(test_errors_of_a_path_are_no_damage),
         OPERATION_TEST(test_a_feature_is_not_set_in_the_backups_alone),
         cmocka_unit_test_setup_teardown(test_deletes_on_a_full_volume, operation_world_setup_small,

@@ -152,6 +152,10 @@ static int open_copy(const struct round *round, struct copied_file *file, int so
     if (to >= 0 && base.to >= 0 && file_copy_clone(base.to, to) == 0) {
         file->base = base.from;
         base.from = -1;
+    } else if (to >= 0 && base.to >= 0 && ftruncate(to, 0) != 0) { // it may have a part of the base
+        result = -errno;
+        close(to);
+        to = result;
     }
     copied_pair_close(&base);
     return to;

@@ -58,6 +58,7 @@ static int prepare_target(struct fuse_request *request)
 // An ioctl changes nothing that the kernel knows of.
 static int run_clone(struct fuse_request *request)
 {
+    request->outlasts_restart = true;
     struct volume *volume = request->server->volume;
     int result = prepare_target(request);
     if (result != 0)
@@ -128,6 +129,7 @@ static int run_name_replaced(struct fuse_request *request)
 // The group is taken from its leader first, which may be closed while the clones are made.
 static int run_clone_group(struct fuse_request *request)
 {
+    request->outlasts_restart = true;
     struct fuse_server *server = request->server;
     struct fuse_handle *leader = find_source(server, request->in.clone.group);
     if (leader == NULL || leader->led_group == NULL ||

@@ -303,7 +303,7 @@ static void request_body(void *argument)
 static void end_wait(struct fuse_request *request)
 {
     struct volume *volume = request->server->volume;
-    request->meant.is_cut_short = true;
+    request->meant.is_cut_short = request->is_killed || !request->outlasts_restart;
     if (request->is_at_gate)
         wait_queue_wake_this(volume->scheduler, &request->server->gate_waiters, request->coroutine);
     else

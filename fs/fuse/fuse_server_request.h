@@ -111,10 +111,11 @@ struct fuse_request {
     bool is_page_read;           // and has asked for its lock
     bool delays_recall;          // an invalidation waits for its answer
     bool is_at_gate;
-    bool was_patrolled; // it has been here for a while
-    bool is_killed;     // nobody waits for the answer any more
-    bool may_take_long; // and is not reported for it
-    bool runs_once;     // it has used up its input, and is not run again when space has come free
+    bool was_patrolled;    // it has been here for a while
+    bool is_killed;        // nobody waits for the answer any more
+    bool outlasts_restart; // the next worker could not repeat it, so it is not cut short
+    bool may_take_long;    // and is not reported for it
+    bool runs_once; // it has used up its input, and is not run again when space has come free
     uint32_t pid;
     struct wait_mark mark;
     const struct fuse_request_type *type;

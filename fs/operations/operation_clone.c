@@ -493,6 +493,9 @@ static int empty_some(struct volume *volume, uint64_t number)
     inode.slice = copy_slice_init(&slice, volume, NULL);
     if (result == 0)
         result = file_blocks_remove(&inode, 0, EXTENT_FILE_BLOCKS);
+    inode.slice = NULL;
+    if (result == 0)
+        result = file_size_set(&inode, open, 0);
     live_inode_release(&inode, &set);
     return result;
 }

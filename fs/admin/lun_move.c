@@ -145,7 +145,8 @@ static int repair_free_blocks(struct move *move, uint64_t block, uint64_t count)
         if (result == -EBUSY)
             text_add(move->why,
                      "block %llu of the volume is in use and unreadable: find its file with `lunfs "
-                     "scrub --data`, rewrite or delete that, and try again",
+                     "scrub --data`, rewrite or delete that, and try again; if none is listed, it "
+                     "may be in a thick disk, which `lunfs allocate --zeroed` rewrites",
                      (unsigned long long)(block + i));
         if (result != 0)
             return result == -EBUSY ? -ERROR_BLOCK_UNREADABLE : result;

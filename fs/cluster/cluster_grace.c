@@ -45,8 +45,9 @@ static bool silence_is_excused(const struct cluster *cluster, const struct clust
     if (cluster_stall_is_reported(cluster, peer))
         return true;
     uint64_t read_ns = info->changed_ns + info->silent_ns;
+    uint64_t alive_ns = MAX(info->changed_ns, peer->stall_reported_ns);
     if (read_ns >=
-        MAX(cluster->outage_ended_ns, info->changed_ns) + MAX(path_return_ns, info->lease.lease_ns))
+        MAX(cluster->outage_ended_ns, alive_ns) + MAX(path_return_ns, info->lease.lease_ns))
         return false;
     return info->change_count < peer->count_after_outage ||
            (is_awaited && info->change_count >= peer->count_after_leaving);

@@ -191,6 +191,20 @@ static void test_reported_stall_is_excused_throughout(void **)
     assert_true(counts_as_alive());
 }
 
+static void test_gap_in_the_stall_reports_is_excused(void **)
+{
+    world.reports_stall = true;
+    leave_group();
+    pause_lun(12);
+    run(100, false);
+    world.reports_stall = false;
+    world.cluster.peers[0].stall_reported_ns = world.now_ns;
+    run(5, false);
+    assert_true(counts_as_alive());
+    run(45, false);
+    assert_false(counts_as_alive());
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +213,7 @@ int main(void)
         cmocka_unit_test_setup(test_own_outage_is_not_counted, setup),
         cmocka_unit_test_setup(test_host_that_dies_after_leaving_is_excused_briefly, setup),
         cmocka_unit_test_setup(test_reported_stall_is_excused_throughout, setup),
+        cmocka_unit_test_setup(test_gap_in_the_stall_reports_is_excused, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,8 +6,11 @@
 //            that return within half of it: no node may end, and no operation may fail
 //            (also while corosync restarts on the node whose path returns last)
 //   cutoff   on one node for several grace periods: it may not block another node for longer
+#include <sys/param.h>
+
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/lock_waits.h"
 #include "tests/sim/cluster/faults/ring3_faults.h"
 
 enum { STEP_MS = 200, ALL_OPERATIONS = 1u << BLOCK_READ | 1u << BLOCK_WRITE | 1u << BLOCK_FLUSH };
@@ -40,6 +43,31 @@ void ring3_outages_check_death(struct ring3_life *life, int error)
                    error);
 }
 
+static void note_waiter(void *context, const struct lock_wait *wait)
+{
+    uint64_t *since_ns = context;
+    if (wait->coroutine != NULL)
+        *since_ns = MIN(*since_ns, wait->mark->since_ns);
+}
+
+// Of an operation or a request on another node. A wait that was given up does not count (rule 142).
+static uint64_t longest_wait_ns(const struct ring3_machine *stalled)
+{
+    const struct ring3 *ring3 = stalled->ring3;
+    uint64_t longest_ns = 0;
+    for (unsigned i = 0; i < ring3->machine_count; i++) {
+        const struct ring3_life *life = ring3->machines[i].life;
+        if (&ring3->machines[i] == stalled || life == NULL || life->volume == NULL ||
+            life->volume->locks == NULL)
+            continue;
+        uint64_t now_ns = environment_boot_ns(life->volume->environment);
+        uint64_t since_ns = MIN(now_ns, lock_table_oldest_request_ns(life->volume->locks));
+        lock_table_visit_waits(life->volume->locks, note_waiter, &since_ns);
+        longest_ns = MAX(longest_ns, now_ns - since_ns);
+    }
+    return longest_ns;
+}
+
 static void check_blocking(struct ring3_machine *machine)
 {
     struct ring3 *ring3 = machine->ring3;
@@ -51,7 +79,7 @@ static void check_blocking(struct ring3_machine *machine)
     }
     uint64_t allowed_ns = ring3->stall_grace_ns + 2 * ring3->lease_ns + 3000 * RING3_MS;
     if (ring3_has_only_outages(ring3) && machine->was_cut_off &&
-        now_ns > machine->unblocked_ns + allowed_ns)
+        now_ns > machine->unblocked_ns + allowed_ns && longest_wait_ns(machine) > allowed_ns)
         ring3_fail(ring3, "life %u has no LUN and blocks other nodes past the grace period",
                    life->number);
 }

@@ -299,7 +299,10 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     open->write_count = 0;
     if (keep == RIGHT_NONE)
         open->ahead_first = open->ahead_end = 0; // others may allocate there
-    open->has_late_time = atomic_load(&open->pass.modified_ns) != 0;
+    uint64_t unstored_ns = atomic_load(&open->pass.modified_ns);
+    open->has_late_time = unstored_ns != 0;
+    if (open->has_late_time)
+        glimpses_announce(volume->glimpses, open->number, unstored_ns);
     open_inode_note_rivals(open);
     if (open->keeps_claim)
         owned_locks_note_loss(&volume->inodes->owned_locks, open->number);

@@ -32,7 +32,6 @@ enum {
     WORKERS_MAX = 4,
     LOCKED_STEPS_MAX = 64, // of past_blocks_return
     MISSES_MAX = 8,        // then a step waits for its groups under the inode's lock, briefly
-    STOP_SLICES_MAX = 64,  // of all files together. Guests may be waiting for the next worker
     // A node that writes the file has taken it to its own list by then.
     REST_TICKS = 3,
     REST_DOUBLINGS_MAX = 8, // after errors other than a lack of space
@@ -69,7 +68,8 @@ struct past_blocks {
     TAILQ_HEAD(, job) resting;
     unsigned worker_count;
     bool is_stopping;
-    unsigned stop_slices_left;
+    uint64_t slice_count;
+    struct final_steps final; // of all files together
     struct wait_queue ended;
 };
 
@@ -453,7 +453,7 @@ static bool has_turn(const struct past_blocks *past, const struct job *job)
     cluster_lock_put(lock);
     const struct open_inode *open = open_inode_find(past->volume, job->number);
     bool is_unrecorded = job->generation == 0 && !job->has_looked;
-    if (past->is_stopping && past->stop_slices_left == 0)
+    if (past->is_stopping && final_steps_are_over(&past->final, past->volume, past->slice_count))
         return is_unrecorded && (is_here || job->is_owed || job->has_lists);
     return is_here || job->has_lists || (is_unrecorded && job->is_owed) ||
            (open != NULL && open->has_past && open->handles > 0);
@@ -473,7 +473,7 @@ static int take_turn(struct past_blocks *past, struct job *job)
         if (result == -ESTALE) // but this node may have written the file meanwhile
             return has_turn(past, job) ? 0 : -ENOENT;
     }
-    past->stop_slices_left -= past->stop_slices_left > 0;
+    past->slice_count++;
     return result != 0 ? result : run_slice(volume, job);
 }
 
@@ -597,7 +597,7 @@ struct past_blocks *past_blocks_new(struct volume *volume)
 void past_blocks_stop(struct past_blocks *past)
 {
     past->is_stopping = true;
-    past->stop_slices_left = STOP_SLICES_MAX;
+    past->final = final_steps_begin(past->volume, past->slice_count);
     for (struct job *job = TAILQ_FIRST(&past->resting), *next; job != NULL; job = next) {
         next = TAILQ_NEXT(job, link);
         end_rest(past, job);

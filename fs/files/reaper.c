@@ -38,7 +38,6 @@ enum {
     SERIES_MIN = 16, // inodes in quick succession, after which the next ones wait for a full batch
     // Each waiter's stack takes two of the 65530 mappings that a process may have by default.
     WAITERS_MAX = 8192,
-    STOP_STEPS_MAX = 64, // of all large inodes together, once the mount ends
 };
 
 static const uint64_t open_lock_patience_ns = 1000000000, poll_period_ns = 1000000;
@@ -88,7 +87,8 @@ struct reaper {
     uint64_t freed_count, step_count; // inodes; steps of large ones
     uint64_t patience_end_ns;         // of the newest waiter
     bool is_stopping;
-    uint64_t stop_ns, stop_step_count; // at which the work ends then
+    uint64_t stop_ns;         // at which the work ends then
+    struct final_steps final; // of all large inodes together
     struct wait_queue ended;
     struct wait_queue progressed;
 };
@@ -186,7 +186,8 @@ static bool has_batch(const struct reaper *reaper)
 
 static bool has_no_steps_left(const struct reaper *reaper)
 {
-    return reaper->is_stopping && reaper->step_count >= reaper->stop_step_count;
+    return reaper->is_stopping &&
+           final_steps_are_over(&reaper->final, reaper->volume, reaper->step_count);
 }
 
 static bool has_no_time_left(const struct reaper *reaper)
@@ -574,7 +575,7 @@ void reaper_stop(struct reaper *reaper)
     struct doomed *doomed, *next;
     reaper->is_stopping = true;
     reaper->stop_ns = environment_boot_ns(reaper->volume->environment) + stop_patience_ns;
-    reaper->stop_step_count = reaper->step_count + STOP_STEPS_MAX;
+    reaper->final = final_steps_begin(reaper->volume, reaper->step_count);
     if (!TAILQ_EMPTY(&reaper->starved))
         environment_timer_disarm(reaper->volume->environment, &reaper->starved_timer);
     end_starving(reaper, false);

@@ -5,6 +5,7 @@
 
 #include "base/sabotage.h"
 #include "fs/locks/freeze_gate.h"
+#include "fs/locks/lock_statistics.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
 #include "fs/structures/transaction.h"
@@ -44,4 +45,23 @@ struct lock_set work_slice_freeze_lock(struct volume *volume)
 {
     return (struct lock_set){
         .entries = {{lock_name_freeze(), LOCK_SHARED, volume->freeze_gate->lock}}, .count = 1};
+}
+
+enum { FINAL_STEPS_MAX = 64, FINAL_WAIT_NS = 100 * 1000 * 1000 };
+
+static uint64_t group_wait_ns(const struct volume *volume)
+{
+    return lock_table_statistics(volume->locks)->types[LOCK_AG].wait_ns;
+}
+
+struct final_steps final_steps_begin(const struct volume *volume, uint64_t step_count)
+{
+    return (struct final_steps){step_count + FINAL_STEPS_MAX,
+                                group_wait_ns(volume) + FINAL_WAIT_NS};
+}
+
+bool final_steps_are_over(const struct final_steps *steps, const struct volume *volume,
+                          uint64_t step_count)
+{
+    return step_count >= steps->end_count || group_wait_ns(volume) >= steps->end_wait_ns;
 }

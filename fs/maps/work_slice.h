@@ -31,3 +31,14 @@ int work_slice_step(struct work_slice *slice, struct volume *volume, bool has_ad
 
 // `locks` for work that holds no lock set. It is only to be looked at.
 struct lock_set work_slice_freeze_lock(struct volume *volume);
+
+// What is left for background work once the mount ends. Guests may be waiting for the next worker,
+// and a step that has to fetch a group from a busy node costs that node's write-back.
+struct final_steps {
+    uint64_t end_count;   // of the caller's steps
+    uint64_t end_wait_ns; // of this node's waits for groups
+};
+
+struct final_steps final_steps_begin(const struct volume *volume, uint64_t step_count);
+bool final_steps_are_over(const struct final_steps *steps, const struct volume *volume,
+                          uint64_t step_count);

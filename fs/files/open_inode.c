@@ -265,6 +265,12 @@ bool open_inode_time_counts(const struct open_inode *open, uint64_t modified_ns,
     return timespec_is_after(timespec_from_ns(modified_ns), changed);
 }
 
+bool open_inode_time_replaces(struct timespec written, struct timespec modified,
+                              struct timespec changed)
+{
+    return timespec_is_after(written, modified) || timespec_is_after(modified, changed);
+}
+
 void open_inode_overlay(const struct open_inode *open, struct attributes *attributes)
 {
     struct stat *stat = &attributes->stat;
@@ -273,7 +279,7 @@ void open_inode_overlay(const struct open_inode *open, struct attributes *attrib
     uint64_t modified_ns = atomic_load(&open->pass.modified_ns);
     struct timespec modified = timespec_from_ns(modified_ns);
     bool counts = open_inode_time_counts(open, modified_ns, stat->st_ctim);
-    if (counts && timespec_is_after(modified, stat->st_mtim))
+    if (counts && open_inode_time_replaces(modified, stat->st_mtim, stat->st_ctim))
         stat->st_mtim = modified;
     if (counts && timespec_is_after(modified, stat->st_ctim))
         stat->st_ctim = modified;

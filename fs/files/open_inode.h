@@ -199,6 +199,11 @@ void open_inode_note_read(struct open_inode *open);
 bool open_inode_time_counts(const struct open_inode *open, uint64_t modified_ns,
                             struct timespec changed);
 
+// Whether such a write's time replaces the mtime. It does not go back for the clock of another
+// node, but it does from a future date that was set explicitly, which lies behind the ctime.
+bool open_inode_time_replaces(struct timespec written, struct timespec modified,
+                              struct timespec changed);
+
 // Whether a read's time is to be put into the inode: not by itself on a frozen volume (rule 24).
 bool open_inode_has_access(const struct open_inode *open);
 // Whether data or a size is in memory only.

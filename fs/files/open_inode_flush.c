@@ -164,7 +164,8 @@ static void fold_times(const struct flush_step *step)
     struct timespec accessed = timespec_from_ns(step->accessed_ns);
     bool counts =
         open_inode_time_counts(step->open, step->modified_ns, inode_time(inode, INODE_CHANGED));
-    if (counts && timespec_is_after(modified, inode_time(inode, INODE_MODIFIED)))
+    if (counts && open_inode_time_replaces(modified, inode_time(inode, INODE_MODIFIED),
+                                           inode_time(inode, INODE_CHANGED)))
         inode_set_time(inode, INODE_MODIFIED, modified);
     if (counts && timespec_is_after(modified, inode_time(inode, INODE_CHANGED)))
         inode_set_time(inode, INODE_CHANGED, modified);

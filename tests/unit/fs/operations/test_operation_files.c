@@ -560,6 +560,14 @@ static void keeping_times(void *argument)
     pass_time(w, 1000000);
     expect_bytes(w, file, 0, 2, 10);
     assert_int_equal(ns_of(stat_of(w, made.inode).st_atim), accessed);
+    wanted.stat.st_mtim.tv_sec = third.st_ctim.tv_sec + 3600; // a write replaces a future date
+    assert_int_equal(operation_set_attributes(w->volume, made.inode, &wanted, SET_MTIME, &out), 0);
+    pass_time(w, 1000000);
+    write_bytes(w, file, 0, 2, 8192);
+    struct stat written = stat_of(w, made.inode);
+    assert_int_equal(ns_of(written.st_mtim), ns_of(written.st_ctim));
+    assert_int_equal(operation_sync_file(w->volume, file, false), 0);
+    assert_int_equal(ns_of(stat_of(w, made.inode).st_mtim), ns_of(written.st_mtim));
     wanted.stat.st_mtim.tv_nsec = 1000000000;
     assert_int_equal(operation_set_attributes(w->volume, made.inode, &wanted, SET_MTIME, &out),
                      -EINVAL);

@@ -62,6 +62,8 @@ bool glimpses_receive(struct glimpses *glimpses, struct dlm_node from, const uin
 // A peer has reported that it cannot reach the LUN, which it repeats four times a second. Looks
 // that already wait for a lock begin again.
 void glimpses_note_stall(struct glimpses *glimpses, struct dlm_node peer);
+// Whether any peer is reporting that.
+bool glimpses_is_any_stalled(const struct glimpses *glimpses);
 // The mount has ended: all questions of this node are declined.
 void glimpses_fail(struct glimpses *glimpses);
 
@@ -96,3 +98,7 @@ bool glimpse_is_due(const struct glimpses *glimpses, uint64_t inode);
 // while that is a member and reaches the LUN, and else for one second. The caller holds no lock.
 ssize_t glimpse_ask(struct glimpses *glimpses, const struct glimpse_question *question,
                     struct glimpse_answer *answer);
+// A question that is not about an inode, for all peers at once. The first answer counts. As
+// glimpse_ask, but waits for one second at most.
+ssize_t glimpse_ask_all(struct glimpses *glimpses, const struct glimpse_question *question,
+                        struct glimpse_answer *answer);

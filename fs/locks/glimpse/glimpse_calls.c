@@ -38,6 +38,11 @@ static uint64_t stalled_peers(const struct glimpses *glimpses)
     return stalled & glimpses->peer_set;
 }
 
+bool glimpses_is_any_stalled(const struct glimpses *glimpses)
+{
+    return glimpses != NULL && stalled_peers(glimpses) != 0;
+}
+
 static void end(struct glimpse_call *call, ssize_t result)
 {
     call->peers = 0;
@@ -172,4 +177,12 @@ ssize_t glimpse_ask(struct glimpses *glimpses, const struct glimpse_question *qu
     if (result == GLIMPSE_DECLINED && may_ask(glimpses, question->inode))
         result = call_peers(glimpses, stalled_peers(glimpses) & ~writers, 0, question, answer);
     return result == -EINTR || may_ask(glimpses, question->inode) ? result : GLIMPSE_DECLINED;
+}
+
+ssize_t glimpse_ask_all(struct glimpses *glimpses, const struct glimpse_question *question,
+                        struct glimpse_answer *answer)
+{
+    if (glimpses == NULL || volume_check(glimpses->volume) != 0)
+        return GLIMPSE_DECLINED;
+    return call_peers(glimpses, glimpses->peer_set, 0, question, answer);
 }

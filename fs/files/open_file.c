@@ -38,15 +38,17 @@ struct pass *open_file_pass(struct open_file *file)
 
 void open_file_set_flags(struct open_file *file, int flags)
 {
-    const struct open_inode *open = file->inode;
+    struct open_inode *open = file->inode;
     bool could_write = can_write(file->flags);
     file->flags = flags;
     if (could_write == can_write(flags))
         return;
     if (could_write) {
+        quota_writer_remove_handle(open->volume->quota, &open->quota_writer);
         glimpses_remove_writer(open->volume->glimpses, open->number);
         return;
     }
+    quota_writer_add_handle(open->volume->quota, &open->quota_writer);
     glimpses_add_writer(open->volume->glimpses, open->number);
     if (open->keeps_claim)
         glimpses_announce(open->volume->glimpses, open->number, 0);

@@ -349,6 +349,8 @@ int open_inode_publish(struct open_inode *open, struct inode *inode, uint64_t fi
                        uint64_t end_block)
 {
     open->is_protected = inode_is_protected(inode) || open_inode_is_shut_out(open, inode);
+    quota_writer_set_owners(open->volume->quota, &open->quota_writer, inode_uid(inode),
+                            inode_gid(inode), inode_project(inode));
     unsigned kinds = kinds_covered(open);
     int result = (kinds & ~pass_kinds(&open->pass)) != 0 ? publish(open, inode, kinds) : 0;
     if (result == 0 && open->pass.is_partial && pass_is_published(&open->pass))

@@ -24,6 +24,7 @@
 #include "fs/files/log_stream.h"
 #include "fs/files/page_loans.h"
 #include "fs/lanes/pass.h"
+#include "fs/quota/quota_writer.h"
 
 struct attributes;
 struct cluster_lock;
@@ -64,6 +65,7 @@ struct open_inode {
     struct pass pass;
     struct page_loans pages;
     struct recent_writes recent_writes;
+    struct quota_writer quota_writer;
     unsigned cached_handles, writing_handles; // open files of the kernel that are so
 
     struct written_ranges written; // on the device, in the map still unwritten

@@ -39,6 +39,7 @@ struct quota *quota_new(struct volume *volume)
 void quota_free(struct quota *quota)
 {
     CHECK(!quota->is_armed && !quota->is_settling && !quota->is_switching);
+    CHECK(quota->writing_owners == NULL);
     cluster_lock_put(quota->ledger_lock);
     free(quota);
 }
@@ -47,6 +48,7 @@ void quota_look_again(struct quota *quota)
 {
     quota->is_known = false;
     quota->look_count++;
+    quota_renew_soon(quota);
 }
 
 int quota_look(struct quota *quota)
@@ -316,6 +318,8 @@ static int take_once(struct taking *taking, struct format_quota *record)
     if (result != 0)
         return result;
     struct format_quota changed = *record;
+    uint64_t others = record->holders & ~((uint64_t)1 << quota->volume->slot);
+    taking->request.must_not_pass_soft = others != 0; // their shares may be unused
     result = quota_ledger_get(quota->volume, quota->ledger_lock, quota->volume->slot, &ledger);
     if (result == 0)
         result = take_into(taking, ledger, &changed);
@@ -353,6 +357,52 @@ static int take_owner(struct taking *taking)
     if (result == TAKE_SHORT)
         note_limit(taking, "quota.exceeded", "has reached its quota; a change was refused");
     return result == TAKE_SHORT ? -EDQUOT : result;
+}
+
+static int renew_in(struct taking *taking, struct quota_ledger *ledger)
+{
+    struct format_quota record;
+    struct quota_change change = {
+        .bucket = taking->bucket, .record = &record, .ledger = ledger, .uses_margin = true};
+    int result = quota_record_get(taking->bucket, taking->owner, &record);
+    if (result != 0 && result != -ENOENT)
+        return result;
+    if (find_or_make(taking, ledger, &change) != 0)
+        return -EDQUOT;
+    // An entry that the record does not know is reported when it is settled.
+    if (ledger->keys[change.index] != 0 &&
+        !quota_settle_into(&record, &change.entry, ledger->slot, quota_now_s(taking->quota)))
+        return -ERROR_CORRUPT_TREE;
+    change.entry =
+        (struct format_quota_entry){.is_used = true, .kind = record.kind, .id = record.id};
+    if (!quota_grant_ahead(&record, &change.entry, taking->quota->volume->geometry.slot_count))
+        return -EDQUOT;
+    record.holders |= (uint64_t)1 << ledger->slot;
+    result = quota_change_run(&change);
+    if (result != 0)
+        return result;
+    quota_ledger_use(taking->quota, ledger, change.index);
+    ledger->is_renewed[change.index] = true;
+    return 0;
+}
+
+int quota_renew(struct quota *quota, struct quota_owner owner)
+{
+    struct quota_held_bucket held;
+    struct quota_ledger *ledger;
+    struct taking taking = {.quota = quota, .bucket = &held.bucket, .owner = owner};
+    int result = quota_bucket_hold(quota, owner, LOCK_EXCLUSIVE, &held);
+    if (result != 0)
+        return result;
+    result = cluster_lock_acquire(quota->ledger_lock, LOCK_EXCLUSIVE, 0);
+    if (result == 0) {
+        result = quota_ledger_get(quota->volume, quota->ledger_lock, quota->volume->slot, &ledger);
+        if (result == 0)
+            result = renew_in(&taking, ledger);
+        cluster_lock_release(quota->ledger_lock, LOCK_EXCLUSIVE);
+    }
+    quota_bucket_let_go(&held);
+    return result;
 }
 
 // What cannot be refused asks for an entry alone.

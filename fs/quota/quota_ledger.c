@@ -56,6 +56,7 @@ void quota_ledger_use(struct quota *quota, struct quota_ledger *ledger, int inde
 {
     ledger->used_ns[index] = environment_boot_ns(quota->volume->environment);
     ledger->uses[index] = ++ledger->use_count;
+    ledger->is_renewed[index] = false;
 }
 
 struct quota_owner quota_ledger_owner(const struct quota_ledger *ledger, int index)
@@ -161,9 +162,10 @@ int quota_ledger_get(struct volume *volume, struct cluster_lock *lock, uint32_t 
 void quota_ledger_forget(struct volume *volume, struct cluster_lock *lock)
 {
     struct quota_ledger *ledger = cluster_lock_object(lock);
-    (void)volume;
     if (ledger == NULL)
         return;
+    if (volume->quota != NULL && lock == volume->quota->ledger_lock)
+        quota_renew_soon(volume->quota);
     cluster_lock_set_object(lock, NULL);
     unload(ledger);
 }
@@ -282,6 +284,7 @@ static void charge_entry(struct quota *quota, struct quota_ledger *ledger,
     entry.inode_spent += delta->inodes;
     quota_entry_write(ledger, handle, index, &entry);
     quota_ledger_use(quota, ledger, index);
+    quota_note_spent(quota, &entry);
 }
 
 bool quota_charge_is_covered(struct quota *quota, const struct quota_charge *charge)

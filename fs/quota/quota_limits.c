@@ -2,8 +2,8 @@
 // What limits allow. Blocks and inodes are judged alike, each by its own limits.
 #include "fs/quota/quota_private.h"
 
-// 16 MiB, and as many inodes as come with them.
-enum { SHARE_BLOCKS_MAX = 4096, SHARE_INODES_MAX = 1024 };
+// Half of 64 GiB lasts a guest that fills 350 MiB a second until a stalled host is fenced.
+enum { SHARE_BLOCKS_MAX = 16 << 20, SHARE_INODES_MAX = 1024 };
 
 // Of a record, with the entry that asks.
 struct measure {
@@ -14,6 +14,7 @@ struct measure {
     uint64_t *share;
     const int64_t *spent;
     uint64_t asked, extra_max;
+    uint64_t grace_extra_max; // a share can still be spent when the grace period has ended
 };
 
 static struct measure measure_blocks(struct format_quota *record, struct format_quota_entry *entry)
@@ -26,7 +27,8 @@ static struct measure measure_blocks(struct format_quota *record, struct format_
                             .grace_s = record->block_grace_s,
                             .share = &entry->block_share,
                             .spent = &entry->block_spent,
-                            .extra_max = SHARE_BLOCKS_MAX};
+                            .extra_max = SHARE_BLOCKS_MAX,
+                            .grace_extra_max = QUOTA_SMALL_SHARE_BLOCKS};
 }
 
 static struct measure measure_inodes(struct format_quota *record, struct format_quota_entry *entry)
@@ -39,7 +41,8 @@ static struct measure measure_inodes(struct format_quota *record, struct format_
                             .grace_s = record->inode_grace_s,
                             .share = &entry->inode_share,
                             .spent = &entry->inode_spent,
-                            .extra_max = SHARE_INODES_MAX};
+                            .extra_max = SHARE_INODES_MAX,
+                            .grace_extra_max = SHARE_INODES_MAX};
 }
 
 // --- granting ------------------------------------------------------------------------------------
@@ -71,13 +74,16 @@ static bool is_allowed(struct measure *m, uint64_t more, const struct quota_requ
     if (m->soft != 0 && after <= (int64_t)m->soft) {
         bound = m->soft;
     } else if (m->soft != 0) {
+        if (*m->since_s == 0 && request->must_not_pass_soft)
+            return false;
         if (*m->since_s == 0)
             *m->since_s = request->now_s;
         if (request->now_s >= *m->since_s + grace_of(m))
             return false;
     }
     uint64_t fair = (bound - (uint64_t)(after > 0 ? after : 0)) / (2 * request->slot_count);
-    *extra = fair < m->extra_max ? fair : m->extra_max;
+    uint64_t extra_max = *m->since_s != 0 ? m->grace_extra_max : m->extra_max;
+    *extra = fair < extra_max ? fair : extra_max;
     return true;
 }
 
@@ -105,6 +111,16 @@ bool quota_grant(struct format_quota *record, struct format_quota_entry *entry,
     blocks.asked = request->blocks;
     inodes.asked = request->inodes;
     return grant(&blocks, request) && grant(&inodes, request);
+}
+
+bool quota_grant_ahead(struct format_quota *record, struct format_quota_entry *entry,
+                       uint32_t slot_count)
+{
+    struct measure blocks = measure_blocks(record, entry);
+    const struct quota_request request = {.slot_count = slot_count, .must_not_pass_soft = true};
+    blocks.asked = 1;
+    return record->block_since_s == 0 && grant(&blocks, &request) &&
+           entry->block_share > blocks.asked + QUOTA_SMALL_SHARE_BLOCKS;
 }
 
 // --- settling ------------------------------------------------------------------------------------

@@ -2,6 +2,8 @@
 // Between the files of this folder alone.
 #pragma once
 
+#include <uthash.h>
+
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "fs/locks/cluster_lock.h"
@@ -11,15 +13,29 @@
 
 enum { LEDGER_ENTRIES_ALL = QUOTA_LEDGER_ENTRIES * QUOTA_LEDGER_BLOCKS };
 
+// 16 MiB. A share with no more extra than this is near a limit, and is not kept for a writer.
+enum { QUOTA_SMALL_SHARE_BLOCKS = 4096 };
+
+// An owner with files that are open for writing on this node (quota_writer.c).
+struct quota_writing_owner {
+    UT_hash_handle by_key;
+    uint64_t key; // quota_key
+    struct quota_owner owner;
+    unsigned file_count;
+    uint64_t retry_ns; // boot clock: after a renewal that has failed, the earliest next one
+};
+
 struct quota {
     struct volume *volume;
     struct cluster_lock *ledger_lock; // of our slot; referenced for good
     bool is_known;       // whether the feature bits were looked at since LOCK_FREEZE came
     uint64_t look_count; // how often it went
     bool is_on;
-    bool is_ledger_bad; // ours cannot be read: nothing is charged
-    // Settles what was idle (quota_idle.c).
+    bool is_ledger_bad;                         // ours cannot be read: nothing is charged
+    struct quota_writing_owner *writing_owners; // by key
+    // Settles and renews shares in the background (quota_idle.c).
     struct environment_timer timer;
+    uint64_t due_ns; // of the next pass, also while one runs; 0: none
     bool is_armed, is_settling, is_stopped;
     struct wait_queue idle;
     // A switch (quota_switch.c).
@@ -38,6 +54,7 @@ struct quota_ledger {
     uint64_t keys[LEDGER_ENTRIES_ALL];    // quota_key + 1 of the owner; 0: unused
     uint64_t used_ns[LEDGER_ENTRIES_ALL]; // by this node, last
     uint64_t uses[LEDGER_ENTRIES_ALL];    // the same, counted: time may stand still meanwhile
+    bool is_renewed[LEDGER_ENTRIES_ALL];  // and not used since
     uint64_t use_count;
 };
 
@@ -103,9 +120,14 @@ struct quota_request {
     uint64_t blocks, inodes;
     uint32_t slot_count;
     uint64_t now_s;
+    bool must_not_pass_soft; // refuses what would begin a grace period
 };
 bool quota_grant(struct format_quota *record, struct format_quota_entry *entry,
                  const struct quota_request *request);
+// Gives an empty entry a share of blocks that nothing has asked for yet. False near a limit, and
+// beyond a soft one.
+bool quota_grant_ahead(struct format_quota *record, struct format_quota_entry *entry,
+                       uint32_t slot_count);
 // Takes the entry back into the record; false if the record cannot have lent that much.
 bool quota_settle_into(struct format_quota *record, const struct format_quota_entry *entry,
                        uint32_t slot, uint64_t now_s);
@@ -137,9 +159,19 @@ int quota_settle_owner(struct quota *quota, uint32_t slot, struct quota_owner ow
 // All entries that others and this node have of the record's owner.
 int quota_settle_holders(struct quota *quota, struct quota_bucket *bucket,
                          struct format_quota *record);
+// Settles this node's entry and takes a new share, in one transaction. It takes nothing from other
+// nodes. 0; -EDQUOT: a limit is near, or the ledger is full, and nothing has changed. Waits.
+int quota_renew(struct quota *quota, struct quota_owner owner);
 // Looks at the feature bits, if it has to.
 int quota_look(struct quota *quota);
 
-// --- idle ones (quota_idle.c) --------------------------------------------------------------------
+// --- in the background (quota_idle.c, quota_writer.c) --------------------------------------------
 
 void quota_idle_later(struct quota *quota);
+// Writers may lack a share.
+void quota_renew_soon(struct quota *quota);
+// After a charge to this node's entry.
+void quota_note_spent(struct quota *quota, const struct format_quota_entry *entry);
+// NULL if it has no file open for writing here.
+struct quota_writing_owner *quota_writing_owner_find(const struct quota *quota,
+                                                     struct quota_owner owner);

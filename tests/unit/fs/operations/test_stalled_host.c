@@ -162,12 +162,17 @@ static void make_small_clone(struct trial *t)
     clone_template(t);
 }
 
-static void make_disk_with_quotas(struct trial *t)
+static void turn_quotas_on(struct trial *t)
 {
     struct quota_status status;
     CHECK(quota_switch(volume_of(t, A)->quota, true) == 0);
     handoff_sleep(t->w, 2000 * HANDOFF_MS);
     CHECK(quota_get_status(volume_of(t, A)->quota, &status) == 0 && status.phase == QUOTA_ON);
+}
+
+static void make_disk_with_quotas(struct trial *t)
+{
+    turn_quotas_on(t);
     make_thin_disk(t);
 }
 
@@ -453,6 +458,155 @@ static void test_a_group_is_initialized_ahead(void **state)
     assert_in_range(measure_young(stall_in_group_map, 1), 0, WAIT_MS_MAX);
 }
 
+// --- quotas with limits --------------------------------------------------------------------------
+
+enum { MIB = 256, LIMIT_BLOCKS = 600 * MIB }; // in blocks; the first share is a sixth of the limit
+
+static const struct quota_owner user = {QUOTA_USER, 1000};
+
+static void set_limits(struct trial *t, struct quota_owner owner, uint64_t hard, uint64_t soft)
+{
+    const struct quota_limits limits = {.block_hard = hard, .block_soft = soft};
+    CHECK(quota_set(volume_of(t, B)->quota, owner, QUOTA_SET_BLOCK_HARD | QUOTA_SET_BLOCK_SOFT,
+                    &limits) == 0);
+}
+
+static void open_limited_disk(struct trial *t, uint64_t hard, uint64_t soft)
+{
+    make_disk_with_quotas(t);
+    set_limits(t, user, hard, soft);
+    t->disk = handoff_open(t->w, A, DISK, O_RDWR);
+    handoff_sleep(t->w, 30000 * HANDOFF_MS);
+}
+
+static void grow_disk(struct trial *t, uint64_t block_count)
+{
+    t->longest_ms = 0;
+    allocate_blocks(t, t->disk, A, block_count);
+}
+
+static void keep_buckets(void *argument)
+{
+    struct trial *t = argument;
+    struct cluster_lock *locks[HANDOFF_NODES];
+    for (uint32_t slot = 0; slot < HANDOFF_NODES; slot++) {
+        locks[slot] = cluster_lock_get(volume_of(t, C)->locks, lock_name_quota(slot));
+        CHECK(cluster_lock_acquire(locks[slot], LOCK_EXCLUSIVE, 0) == 0);
+    }
+    t->is_stalled = true;
+    handoff_sleep(t->w, STALL_MS * HANDOFF_MS);
+    t->is_stalled = false;
+    for (uint32_t slot = 0; slot < HANDOFF_NODES; slot++) {
+        cluster_lock_release(locks[slot], LOCK_EXCLUSIVE);
+        cluster_lock_put(locks[slot]);
+    }
+}
+
+static void begin_keeping_buckets(struct trial *t)
+{
+    coroutine_start(t->w->world.scheduler, "stall", keep_buckets, t);
+    while (!t->is_stalled)
+        handoff_sleep(t->w, HANDOFF_MS);
+}
+
+static void end_quota_trial(struct trial *t)
+{
+    handoff_sleep(t->w, STALL_MS * HANDOFF_MS);
+    handoff_close(t->w, A, t->disk);
+}
+
+static void grow_during_stall(struct trial *t, uint64_t block_count)
+{
+    begin_keeping_buckets(t);
+    grow_disk(t, block_count);
+    print_message("the longest request took %llu ms\n", (unsigned long long)t->longest_ms);
+    assert_in_range(t->longest_ms, 0, WAIT_MS_MAX);
+    end_quota_trial(t);
+}
+
+static void run_quota_trial(void (*run)(void *trial))
+{
+    struct trial t = {.w = handoff_world_new(1, HANDOFF_MS, true)};
+    ring2_run(&t.w->world, run, &t);
+    assert_true(handoff_world_free(t.w));
+}
+
+static void use_first_share(void *argument)
+{
+    open_limited_disk(argument, LIMIT_BLOCKS, 0);
+    grow_during_stall(argument, 64 * MIB);
+}
+
+static void use_share_after_idle_time(void *argument)
+{
+    struct trial *t = argument;
+    open_limited_disk(t, 0, LIMIT_BLOCKS);
+    grow_disk(t, MIB);
+    handoff_sleep(t->w, 60000 * HANDOFF_MS);
+    grow_during_stall(t, 64 * MIB);
+}
+
+// The first share has 10 MiB left when the stall begins.
+static void use_renewed_share(void *argument)
+{
+    open_limited_disk(argument, LIMIT_BLOCKS, 0);
+    grow_disk(argument, 90 * MIB);
+    grow_during_stall(argument, 125 * MIB);
+}
+
+static void use_share_of_new_limit(void *argument)
+{
+    struct trial *t = argument;
+    open_limited_disk(t, 0, 0);
+    set_limits(t, user, LIMIT_BLOCKS, 0);
+    handoff_sleep(t->w, 3000 * HANDOFF_MS);
+    grow_during_stall(t, 64 * MIB);
+}
+
+static void test_guest_under_a_limit_has_its_share_ahead(void **state)
+{
+    (void)state;
+    run_quota_trial(use_first_share);
+    run_quota_trial(use_share_after_idle_time);
+    run_quota_trial(use_renewed_share);
+    run_quota_trial(use_share_of_new_limit);
+}
+
+static struct quota_row row_seen_by(struct trial *t, unsigned node)
+{
+    struct quota_row row;
+    assert_int_equal(quota_get(volume_of(t, node)->quota, user, &row), 0);
+    return row;
+}
+
+// B keeps about 20 MiB that it never uses. A report shows no grace below the soft limit, so the
+// time at which the grace ends tells when it began.
+static void reach_limits_beside_idle_share(void *argument)
+{
+    struct trial *t = argument;
+    struct volume *volume = volume_of(t, A);
+    open_limited_disk(t, 190 * MIB, 150 * MIB);
+    struct open_file *idle = handoff_create(t->w, B, SMALL);
+    handoff_sleep(t->w, 30000 * HANDOFF_MS);
+    grow_disk(t, 149 * MIB);
+    uint64_t below_s = (uint64_t)environment_wall_ns(volume->environment) / 1000000000;
+    handoff_sleep(t->w, 3000 * HANDOFF_MS);
+    grow_disk(t, 151 * MIB);
+    assert_true(row_seen_by(t, C).block_until_s >= below_s + 3 + QUOTA_GRACE_S_DEFAULT);
+    uint64_t block = 151 * MIB;
+    while (operation_allocate(volume, t->disk, 0, block * BLOCK_BYTES, BLOCK_BYTES) == 0)
+        block++;
+    assert_int_equal(row_seen_by(t, C).blocks, 190 * MIB);
+    handoff_close(t->w, B, idle);
+    end_quota_trial(t);
+}
+
+static void test_unused_share_does_not_move_a_limit(void **state)
+{
+    (void)state;
+    run_quota_trial(reach_limits_beside_idle_share);
+}
+
 static int run_unit_tests(void)
 {
     const struct CMUnitTest tests[] = {
@@ -465,6 +619,8 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_write_waits_if_there_is_no_other_space),
         cmocka_unit_test(test_idle_host_does_not_keep_the_group_map),
         cmocka_unit_test(test_a_group_is_initialized_ahead),
+        cmocka_unit_test(test_guest_under_a_limit_has_its_share_ahead),
+        cmocka_unit_test(test_unused_share_does_not_move_a_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

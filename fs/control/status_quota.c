@@ -29,6 +29,9 @@ static int explain(int error, const char **why)
     else if (error == -EBUSY)
         *why =
             "the volume is frozen or about to be, or quotas are being turned on or off: try again";
+    else if (error == -EAGAIN)
+        *why = "a host cannot reach the LUN, so the usage is not known: try again when it has "
+               "recovered or has been fenced";
     else if (error == -EROFS)
         *why = "the mount is read-only";
     return error;

@@ -10,6 +10,7 @@
 #include "fs/files/live_inode.h"
 #include "fs/locks/lock_types.h"
 #include "fs/looks/look_inode.h"
+#include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
 
 static ssize_t look_under_lock(struct volume *volume, const struct glimpse_question *question,
@@ -152,6 +153,8 @@ ssize_t look_serve(struct volume *volume, const struct glimpse_question *questio
                    struct glimpse_answer *answer)
 {
     bool is_cached;
+    if (question->kind == QUOTA_GLIMPSE_LEDGER)
+        return quota_serve_ledger(volume->quota, question, answer);
     if (!lock_table_has(volume->locks, lock_name_inode(question->inode)) &&
         !SABOTAGE(glimpse_without_lock))
         return GLIMPSE_DECLINED;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
 #include <string.h>
 
 #include "base/block/block_device.h"
@@ -69,8 +70,10 @@ int operation_statfs_of(struct volume *volume, uint64_t inode, struct statvfs *o
     int result = operation_statfs(volume, out);
     if (result != 0 || volume->quota == NULL || !quota_is_on(volume->quota))
         return result;
-    if (operation_get_attributes(volume, inode, &found) == 0 && found.hands_project_down &&
-        quota_get_project(volume->quota, found.project, &row) == 0)
+    if (operation_get_attributes(volume, inode, &found) != 0 || !found.hands_project_down)
+        return volume_check(volume);
+    result = quota_get_project(volume->quota, found.project, &row);
+    if (result == 0)
         show_project(&row, out);
-    return volume_check(volume);
+    return result == -EINTR ? result : volume_check(volume);
 }

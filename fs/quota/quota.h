@@ -19,10 +19,13 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "fs/structures/quota_charge.h"
 
 struct cluster_lock;
+struct glimpse_answer;
+struct glimpse_question;
 struct journal_handle;
 struct quota;
 struct volume;
@@ -75,7 +78,9 @@ int quota_switch(struct quota *quota, bool on);
 
 // The rows of a kind, ascending by number, from `first` on: at most `capacity`, their number in
 // `count`; less than `capacity`: there are no more. -ENODATA: quotas are off. Errors of reading.
-// Takes LOCK_QUOTA and LOCK_LEDGER of all slots SHARED; the caller holds no lock. Waits.
+// -EAGAIN: a member reports a stall, and may have a lock that is needed (rule 140); -EINTR.
+// Takes LOCK_QUOTA of all slots SHARED, and asks the other nodes for their ledgers. The caller
+// holds no lock. Waits.
 int quota_report(struct quota *quota, enum quota_kind kind, uint32_t first, struct quota_row *rows,
                  size_t capacity, size_t *count);
 // One owner's; one who has nothing and no limit has a row of zeros. As quota_report.
@@ -117,8 +122,16 @@ int quota_take(struct quota *quota, struct quota_charge *charge);
 
 // The limits of a project that count for a directory that hands it down: 0, or -ENODATA if quotas
 // are off or it has none. As quota_get, but what other nodes have spent since they settled is not
-// in it: takes LOCK_QUOTA of one bucket SHARED. Waits.
+// in it: takes LOCK_QUOTA of one bucket SHARED. In place of -EAGAIN it reads the record as it was
+// last written back. Waits.
 int quota_get_project(struct quota *quota, uint32_t project, struct quota_row *row);
+
+// A kind of glimpse, beside those of fs/looks/look_wire.h. Its argument is a slot, and its answer
+// the blocks of that slot's ledger, without valid checksums.
+enum { QUOTA_GLIMPSE_LEDGER = 0x100 };
+// A glimpse_server for that kind. Only the slot's own node answers. Does not wait.
+ssize_t quota_serve_ledger(struct quota *quota, const struct glimpse_question *question,
+                           struct glimpse_answer *answer);
 
 // Settles the ledger of a slot whose node is gone, after 'recovered'. 0 or the first error. Waits.
 int quota_settle_slot(struct quota *quota, uint32_t slot);

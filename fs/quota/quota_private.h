@@ -98,6 +98,9 @@ int quota_record_get(struct quota_bucket *bucket, struct quota_owner owner,
 // The first of the kind with at least this number; -ENOENT at the end.
 int quota_record_next(struct quota_bucket *bucket, enum quota_kind kind, uint32_t id,
                       struct format_quota *record);
+// As quota_record_get, without the bucket's lock: from the LUN, so it may be out of date. Waits.
+int quota_record_read_unlocked(struct volume *volume, struct quota_owner owner,
+                               struct format_quota *record);
 // Writes it, new or not.
 int quota_record_put(struct quota_bucket *bucket, struct transaction *t,
                      const struct format_quota *record);

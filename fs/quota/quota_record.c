@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <stddef.h>
 
+#include "base/block/block_device.h"
+#include "base/cleanup.h"
 #include "base/error.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/lock_types.h"
@@ -19,14 +21,19 @@ static int check_block(struct volume *volume, const struct cache_block *block)
     return result;
 }
 
-int quota_bucket_load(struct quota_bucket *bucket, struct volume *volume, uint32_t slot)
+static struct cache_identity identity_of(const struct volume *volume, uint32_t slot)
 {
-    const struct cache_identity where = {
+    return (struct cache_identity){
         .address = geometry_quota_bucket_block(&volume->geometry, slot),
         .owner = slot,
         .type = BLOCK_TYPE_QUOTA_BUCKET,
         .lock = lock_name_quota(slot),
     };
+}
+
+int quota_bucket_load(struct quota_bucket *bucket, struct volume *volume, uint32_t slot)
+{
+    const struct cache_identity where = identity_of(volume, slot);
     bucket->volume = volume;
     bucket->slot = slot;
     int result = slot_tree_load(&bucket->root, volume, &where,
@@ -103,6 +110,55 @@ int quota_record_put(struct quota_bucket *bucket, struct transaction *t,
     if (result == -ENOENT)
         result = tree_insert(&bucket->root.tree, t->handle, key, &disk, sizeof(disk));
     return result;
+}
+
+// The last item whose key is not above `key`, or else the first.
+static unsigned find_floor(const struct format_node *node, const struct format_key *key)
+{
+    unsigned index = 0;
+    for (; index + 1 < node->item_count; index++) {
+        struct format_item next = format_node_item(node, index + 1);
+        if (format_key_compare(&next.key, key) > 0)
+            break;
+    }
+    return index;
+}
+
+// `node` is in `buffer`, before and after.
+static int descend(struct volume *volume, struct cache_identity where, const struct format_key *key,
+                   struct tree_block_disk *buffer, struct format_node *node)
+{
+    unsigned level = node->level - 1u;
+    where.type = BLOCK_TYPE_TREE_NODE;
+    where.address = format_node_child(node, find_floor(node, key));
+    if (!geometry_is_data_range(&volume->geometry, where.address, 1))
+        return -ERROR_CORRUPT_TREE;
+    int result = cache_read_unlocked(volume->cache, &where, buffer);
+    if (result == 0)
+        result = format_node_open(node, buffer->area, sizeof(buffer->area), NULL);
+    return result == 0 && node->level != level ? -ERROR_CORRUPT_TREE : result;
+}
+
+int quota_record_read_unlocked(struct volume *volume, struct quota_owner owner,
+                               struct format_quota *record)
+{
+    const struct format_key key = {.kind = ITEM_QUOTA, .major = quota_key(owner.kind, owner.id)};
+    const struct cache_identity where =
+        identity_of(volume, geometry_quota_bucket_of(&volume->geometry, owner.kind, owner.id));
+    CLEANUP_FREE struct quota_bucket_disk *disk = block_buffer_new(BLOCK_BYTES);
+    struct format_node node;
+    *record = (struct format_quota){.kind = owner.kind, .id = owner.id};
+    int result = cache_read_unlocked(volume->cache, &where, disk);
+    if (result == 0)
+        result = format_node_open(&node, disk->record_root, sizeof(disk->record_root), NULL);
+    while (result == 0 && node.level > 0)
+        result = descend(volume, where, &key, (struct tree_block_disk *)disk, &node);
+    if (result != 0 || node.item_count == 0)
+        return result != 0 ? result : -ENOENT;
+    struct format_item item = format_node_item(&node, find_floor(&node, &key));
+    if (format_key_compare(&item.key, &key) != 0)
+        return -ENOENT;
+    return format_quota_decode(&item, &volume->geometry, record, NULL);
 }
 
 // --- changes -------------------------------------------------------------------------------------

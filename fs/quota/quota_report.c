@@ -5,11 +5,33 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/freeze.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota.h"
 #include "fs/quota/quota_private.h"
 #include "fs/volume/volume.h"
+
+// --- locks ---------------------------------------------------------------------------------------
+
+// As quota_lock, SHARED. While a member reports a stall it only tries, which calls no lock back and
+// so starts no countdown to a fence (rule 140): -EAGAIN if another node has the lock.
+static struct cluster_lock *lock_to_look(struct volume *volume, struct lock_name name, int *result)
+{
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, name);
+    do {
+        bool is_try =
+            glimpses_is_any_stalled(volume->glimpses) && !cluster_lock_is_cached(lock, LOCK_SHARED);
+        *result = cluster_lock_acquire(lock, LOCK_SHARED, is_try ? LOCK_TRY : LOCK_FOR_LOOK);
+    } while (*result == -ERESTART);
+    if (*result == 0)
+        return lock;
+    cluster_lock_put(lock);
+    return NULL;
+}
 
 // --- rows ----------------------------------------------------------------------------------------
 
@@ -67,22 +89,73 @@ static void add_entry(struct quota_row *rows, size_t count, const struct format_
     row->inodes += entry->inode_spent;
 }
 
-static int add_ledger(struct quota *quota, uint32_t slot, struct quota_row *rows, size_t count)
+enum { LEDGER_BYTES = QUOTA_LEDGER_BLOCKS * sizeof(struct quota_ledger_disk) };
+
+static void copy_ledger(const struct quota_ledger *ledger, struct quota_ledger_disk *blocks)
+{
+    for (unsigned i = 0; i < QUOTA_LEDGER_BLOCKS; i++)
+        memcpy(&blocks[i], ledger->blocks[i]->bytes, sizeof(blocks[i]));
+}
+
+// The ledger is in memory only while its lock is here. The asker holds the buckets of the owners
+// that it counts, so no take or settlement of theirs is half done.
+ssize_t quota_serve_ledger(struct quota *quota, const struct glimpse_question *question,
+                           struct glimpse_answer *answer)
+{
+    const struct quota_ledger *ledger = cluster_lock_object(quota->ledger_lock);
+    if (ledger == NULL || question->argument != ledger->slot || answer->room < LEDGER_BYTES)
+        return GLIMPSE_DECLINED;
+    copy_ledger(ledger, answer->bytes);
+    return LEDGER_BYTES;
+}
+
+static int ask_for_ledger(struct volume *volume, uint32_t slot, struct quota_ledger_disk *blocks)
+{
+    const struct glimpse_question question = {.kind = QUOTA_GLIMPSE_LEDGER, .argument = slot};
+    struct glimpse_answer answer = {.bytes = blocks, .room = LEDGER_BYTES};
+    if (slot == volume->slot || lock_table_has(volume->locks, lock_name_ledger(slot)))
+        return GLIMPSE_DECLINED;
+    ssize_t result = glimpse_ask_all(volume->glimpses, &question, &answer);
+    if (result != LEDGER_BYTES)
+        return result == -EINTR ? -EINTR : GLIMPSE_DECLINED;
+    for (unsigned i = 0; i < QUOTA_LEDGER_BLOCKS; i++) {
+        if (format_quota_ledger_check(&blocks[i], NULL) != 0)
+            return GLIMPSE_DECLINED;
+    }
+    return 0;
+}
+
+// Another slot's lock is not kept: its node's next write would depend on this node.
+static int read_ledger(struct volume *volume, uint32_t slot, struct quota_ledger_disk *blocks)
 {
     struct quota_ledger *ledger;
     int result;
-    struct cluster_lock *lock =
-        quota_lock(quota->volume, lock_name_ledger(slot), LOCK_SHARED, &result);
+    struct cluster_lock *lock = lock_to_look(volume, lock_name_ledger(slot), &result);
     if (result != 0)
         return result;
-    result = quota_ledger_get(quota->volume, lock, slot, &ledger);
-    for (int i = 0; result == 0 && i < LEDGER_ENTRIES_ALL; i++) {
+    result = quota_ledger_get(volume, lock, slot, &ledger);
+    if (result == 0)
+        copy_ledger(ledger, blocks);
+    cluster_lock_release(lock, LOCK_SHARED);
+    if (slot != volume->slot)
+        cluster_lock_give_back(lock);
+    cluster_lock_put(lock);
+    return result;
+}
+
+static int add_ledger(struct quota *quota, uint32_t slot, struct quota_row *rows, size_t count)
+{
+    CLEANUP_FREE struct quota_ledger_disk *blocks = memory_new(LEDGER_BYTES);
+    int result = ask_for_ledger(quota->volume, slot, blocks);
+    if (result == GLIMPSE_DECLINED)
+        result = read_ledger(quota->volume, slot, blocks);
+    for (unsigned i = 0; result == 0 && i < LEDGER_ENTRIES_ALL; i++) {
         struct format_quota_entry entry;
-        quota_entry_read(ledger, i, &entry);
+        format_quota_entry_decode(&blocks[i / QUOTA_LEDGER_ENTRIES], i % QUOTA_LEDGER_ENTRIES,
+                                  &entry);
         if (entry.is_used && count > 0 && entry.kind == rows[0].owner.kind)
             add_entry(rows, count, &entry);
     }
-    quota_unlock(lock, LOCK_SHARED);
     return result;
 }
 
@@ -113,13 +186,20 @@ static int add_ledgers(struct quota *quota, uint64_t holders, struct quota_row *
 static int get_row(struct quota *quota, struct quota_owner owner, bool adds_ledgers,
                    struct quota_row *row)
 {
-    struct quota_held_bucket held;
+    struct volume *volume = quota->volume;
+    struct quota_held_bucket held = {.mode = LOCK_SHARED};
     struct format_quota record;
+    uint32_t slot = geometry_quota_bucket_of(&volume->geometry, owner.kind, owner.id);
     int result = check_on(quota);
     if (result == 0)
-        result = quota_bucket_hold(quota, owner, LOCK_SHARED, &held);
+        held.lock = lock_to_look(volume, lock_name_quota(slot), &result);
     if (result != 0)
         return result;
+    result = quota_bucket_load(&held.bucket, volume, slot);
+    if (result != 0) {
+        quota_unlock(held.lock, held.mode);
+        return result;
+    }
     result = quota_record_get(&held.bucket, owner, &record);
     if (result == 0 || result == -ENOENT) {
         row_of(&record, row);
@@ -134,10 +214,20 @@ int quota_get(struct quota *quota, struct quota_owner owner, struct quota_row *r
     return get_row(quota, owner, true, row);
 }
 
+static int get_unlocked_row(struct quota *quota, struct quota_owner owner, struct quota_row *row)
+{
+    struct format_quota record;
+    int result = quota_record_read_unlocked(quota->volume, owner, &record);
+    row_of(&record, row);
+    return result == -ENOENT ? 0 : result;
+}
+
 int quota_get_project(struct quota *quota, uint32_t project, struct quota_row *row)
 {
     struct quota_owner owner = {QUOTA_PROJECT, project};
     int result = get_row(quota, owner, false, row);
+    if (result == -EAGAIN)
+        result = get_unlocked_row(quota, owner, row);
     if (result != 0)
         return result;
     const struct quota_limits *limits = &row->limits;
@@ -172,7 +262,7 @@ static int lock_buckets(struct report *report)
     int result = 0;
     while (result == 0 && report->lock_count < volume->geometry.slot_count) {
         struct cluster_lock *lock =
-            quota_lock(volume, lock_name_quota(report->lock_count), LOCK_SHARED, &result);
+            lock_to_look(volume, lock_name_quota(report->lock_count), &result);
         if (result == 0)
             report->locks[report->lock_count++] = lock;
     }

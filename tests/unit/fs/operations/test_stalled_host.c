@@ -19,6 +19,7 @@
 #include "fs/files/past_blocks.h"
 #include "fs/lanes/receipt_table.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
@@ -607,6 +608,73 @@ static void test_unused_share_does_not_move_a_limit(void **state)
     run_quota_trial(reach_limits_beside_idle_share);
 }
 
+// --- looking at quotas (rule 140) ----------------------------------------------------------------
+
+static void report_usage(void *argument)
+{
+    struct trial *t = argument;
+    struct quota_row row;
+    size_t count;
+    open_limited_disk(t, LIMIT_BLOCKS, 0);
+    grow_disk(t, 5 * MIB);
+    assert_int_equal(row_seen_by(t, C).blocks, 5 * MIB);
+    assert_int_equal(quota_report(volume_of(t, C)->quota, QUOTA_USER, user.id, &row, 1, &count), 0);
+    assert_int_equal(row.blocks, 5 * MIB);
+    struct cluster_lock *ledger =
+        cluster_lock_get(volume_of(t, A)->locks, lock_name_ledger(volume_of(t, A)->slot));
+    assert_true(cluster_lock_is_cached(ledger, LOCK_EXCLUSIVE));
+    cluster_lock_put(ledger);
+    end_quota_trial(t);
+}
+
+static void test_report_leaves_a_guest_its_ledger(void **state)
+{
+    (void)state;
+    run_quota_trial(report_usage);
+}
+
+static void report_stall(void *argument)
+{
+    struct trial *t = argument;
+    handoff_sleep(t->w, 500 * HANDOFF_MS);
+    while (t->is_stalled) {
+        glimpses_note_stall(volume_of(t, B)->glimpses, (struct dlm_node){C + 1, 1});
+        handoff_sleep(t->w, 250 * HANDOFF_MS);
+    }
+}
+
+// The first look is already waiting when the stall is reported. The projects are so many that each
+// bucket's tree has leaves.
+static void look_during_stall(void *argument)
+{
+    enum { PROJECTS = 300 };
+    struct trial *t = argument;
+    struct volume *looker = volume_of(t, B);
+    struct quota_row row;
+    size_t count;
+    open_limited_disk(t, LIMIT_BLOCKS, 0);
+    for (uint32_t id = 1; id <= PROJECTS; id++)
+        set_limits(t, (struct quota_owner){QUOTA_PROJECT, id}, id, 0);
+    begin_keeping_buckets(t);
+    coroutine_start(t->w->world.scheduler, "report the stall", report_stall, t);
+    assert_int_equal(quota_get(looker->quota, user, &row), -EAGAIN);
+    assert_int_equal(quota_report(looker->quota, QUOTA_USER, 0, &row, 1, &count), -EAGAIN);
+    for (uint32_t id = 1; id <= PROJECTS; id++) {
+        assert_int_equal(quota_get_project(looker->quota, id, &row), 0);
+        assert_int_equal(row.limits.block_hard, id);
+    }
+    assert_int_equal(quota_get_project(looker->quota, PROJECTS + 1, &row), -ENODATA);
+    assert_true(t->is_stalled);
+    assert_int_equal(lock_table_oldest_request_ns(looker->locks), UINT64_MAX);
+    end_quota_trial(t);
+}
+
+static void test_quota_looks_do_not_wait_for_a_stalled_host(void **state)
+{
+    (void)state;
+    run_quota_trial(look_during_stall);
+}
+
 static int run_unit_tests(void)
 {
     const struct CMUnitTest tests[] = {
@@ -621,6 +689,8 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_a_group_is_initialized_ahead),
         cmocka_unit_test(test_guest_under_a_limit_has_its_share_ahead),
         cmocka_unit_test(test_unused_share_does_not_move_a_limit),
+        cmocka_unit_test(test_report_leaves_a_guest_its_ledger),
+        cmocka_unit_test(test_quota_looks_do_not_wait_for_a_stalled_host),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

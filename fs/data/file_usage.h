@@ -14,6 +14,7 @@ struct file_usage {
 
 // Of any inode, in slices; no group's lock is taken under the inode's. The figures are exact if the
 // file and those that share with it are at rest. `must_give_up` may be NULL, and is asked before
-// each slice. 0; -EINTR; -EROFS on a read-only mount. Waits.
+// each slice. 0; -EINTR; -EROFS on a read-only mount; -EAGAIN while a member reports a stall.
+// Waits.
 int operation_get_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(void *context),
                         void *context, struct file_usage *usage);

@@ -82,6 +82,8 @@ int look_at_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(vo
                   void *context, struct file_usage *usage)
 {
     struct look_usage_wire wire = {0};
+    if (glimpses_is_any_stalled(volume->glimpses)) // it may be the writer, which would take groups
+        return -EAGAIN;
     ssize_t result = look_elsewhere(
         volume,
         &(struct glimpse_question){.kind = LOOK_USAGE, .inode = inode, .outlasts_stall = true},

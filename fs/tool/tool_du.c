@@ -16,14 +16,20 @@
 #include "fs/control/status_volume.h"
 #include "fs/protocol/clone_request.h"
 
+static const char *explain(int error)
+{
+    if (error == -EAGAIN)
+        return "a host cannot reach the LUN: try again when it has recovered or has been fenced";
+    return error == -ENOTTY ? "another file system is mounted here"
+                            : path_beneath_error_text(error);
+}
+
 static int ask(const char *file, struct lunfs_usage *usage)
 {
     int descriptor = path_named_open(file, O_RDONLY | O_NOFOLLOW, 0);
     int result = descriptor >= 0 ? ioctl(descriptor, LUNFS_IOC_USAGE, usage) : -1;
     if (result != 0)
-        tool_fail(0, "%s: %s", file,
-                  errno == ENOTTY ? "another file system is mounted here"
-                                  : path_beneath_error_text(-errno));
+        tool_fail(0, "%s: %s", file, explain(-errno));
     if (descriptor >= 0)
         close(descriptor);
     return result;

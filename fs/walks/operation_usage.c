@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/allocator/allocator_usage.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
@@ -210,6 +211,12 @@ static int count_slice(struct slice *slice, bool *is_complete)
     return result == 0 ? count_nodes(slice) : result == -EAGAIN ? 0 : result;
 }
 
+// A stalled node may have the inode or a group, and would be fenced for the request (rule 140).
+static int resume(struct extent_walk *walk)
+{
+    return glimpses_is_any_stalled(walk->volume->glimpses) ? -EAGAIN : extent_walk_resume(walk);
+}
+
 int operation_get_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(void *context),
                         void *context, struct file_usage *usage)
 {
@@ -220,7 +227,7 @@ int operation_get_usage(struct volume *volume, uint64_t inode, bool (*must_give_
     slice->usage = usage;
     int result = transaction_check_writable(volume);
     for (bool is_complete = false; result == 0 && !is_complete; extent_walk_release(walk)) {
-        result = must_give_up != NULL && must_give_up(context) ? -EINTR : extent_walk_resume(walk);
+        result = must_give_up != NULL && must_give_up(context) ? -EINTR : resume(walk);
         if (result == 0)
             result = count_slice(slice, &is_complete);
     }

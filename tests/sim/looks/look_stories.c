@@ -267,6 +267,12 @@ static void look_at_stalled_node(void *argument)
     handoff_sleep(story->w, second_ns / 2);
     report_stall(story, 2);
     expect(story, story->running_count == 0, "a listing waits for a stalled node");
+    struct file_usage usage;
+    uint64_t number = status.attributes.inode;
+    expect(story,
+           look_at_usage(volume_of(story, LOOKER), number, NULL, NULL, &usage) == -EAGAIN &&
+               operation_get_usage(volume_of(story, LOOKER), number, NULL, NULL, &usage) == -EAGAIN,
+           "a file's usage is counted while a node is stalled");
     expect(story, lock_table_oldest_request_ns(volume_of(story, LOOKER)->locks) == UINT64_MAX,
            "a listing has left a request for a stalled node's lock");
     start(story, open_uncommitted);

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
+#include "base/timespec.h"
 #include "fs/admin/volume_start.h"
 #include "fs/cluster/solo.h"
 #include "fs/files/inode_table.h"
@@ -19,6 +20,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/freeze.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
@@ -170,6 +172,20 @@ static bool has_late_time(struct volume *volume, uint64_t inode)
     return !is_exclusive;
 }
 
+// Every node shows such a time (rules 140 and 141).
+static bool has_late_time_anywhere(const struct ring3 *ring3, struct volume *volume,
+                                   const struct attributes *shown)
+{
+    uint64_t inode = shown->inode, announced_ns = glimpses_modified_ns(volume->glimpses, inode);
+    for (unsigned i = 0; i < ring3->machine_count; i++) {
+        const struct ring3_life *life = ring3->machines[i].life;
+        if (life != NULL && life->is_mounted && has_late_time(life->volume, inode))
+            return true;
+    }
+    return is_same_time(timespec_from_ns(announced_ns), shown->stat.st_mtim) ||
+           has_late_time(volume, inode);
+}
+
 // The first attribute that differs, or NULL.
 static const char *other_attribute(const struct attributes *a, const struct attributes *b,
                                    bool may_be_late)
@@ -199,7 +215,7 @@ static void compare_object(struct copier *copier, struct volume *volume, struct 
     if (object->inode == 0 || operation_get_attributes(volume, object->inode, &here) != 0 ||
         here.stat.st_nlink == 0)
         return;
-    bool may_be_late = has_late_time(volume, object->inode);
+    bool may_be_late = has_late_time_anywhere(copier->ring3, volume, &here);
     const char *other = operation_get_attributes(copy, object->inode, &there) != 0
                             ? "it is not there"
                             : other_attribute(&here, &there, may_be_late);

@@ -295,6 +295,7 @@ static int remove_some(struct remover *remover, bool spares_margin)
     struct inode *inode = remover->inode;
     struct removal_step step = {.inode = inode};
     transaction_init(&t, inode->volume, inode->number);
+    t.is_unseen = remover->is_discard;
     int result = plan_removal(&t, inode, remover->first, remover->end - remover->first,
                               remover->step_max, &step.plan, &remover->is_counted);
     remover->has_more = false;

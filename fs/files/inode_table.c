@@ -2,6 +2,7 @@
 #include "fs/files/inode_table.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/error.h"
@@ -173,7 +174,8 @@ struct past_blocks *inode_table_past_blocks(struct volume *volume)
     return volume->inodes->past_blocks;
 }
 
-void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket)
+void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket,
+                             bool is_unseen)
 {
     struct open_inode *open = open_inode_find(volume, number);
     struct request_progress *progress = request_progress(volume->scheduler);
@@ -181,6 +183,8 @@ void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ti
         progress->has_changed = 1;
     if (open != NULL && open->ticket <= ticket)
         open->ticket = open->owed_ticket = ticket;
+    if (open != NULL && !is_unseen)
+        open->shown_ticket = MAX(open->shown_ticket, ticket);
     if (open != NULL)
         pass_forget_holes(&open->pass);
 }

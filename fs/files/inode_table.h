@@ -53,8 +53,9 @@ void inode_table_forget(struct volume *volume, struct cluster_lock *lock);
 
 // NULL if this node has not opened it.
 struct open_inode *open_inode_find(struct volume *volume, uint64_t number);
-// The inode was changed in the transaction with this ticket.
-void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket);
+// The inode was changed in the transaction with this ticket and this `is_unseen`.
+void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket,
+                             bool is_unseen);
 struct reaper *inode_table_reaper(struct volume *volume);
 struct past_blocks *inode_table_past_blocks(struct volume *volume);
 struct awaited_disks *inode_table_awaited_disks(struct volume *volume);

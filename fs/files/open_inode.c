@@ -76,10 +76,10 @@ struct open_inode *open_inode_new(struct volume *volume, const struct inode *ino
 {
     struct open_inode *open =
         open_inode_new_unlocked(volume, inode->number, inode_generation(inode), open_lock);
-    open->opening_ticket = journal_block_ticket(&inode->block->journal);
+    open->shown_ticket = journal_block_ticket(&inode->block->journal);
     // What lanes write now depends on the extents that an earlier descriptor left uncommitted.
     if (!SABOTAGE(resume_forgets_earlier_changes))
-        open->ticket = open->owed_ticket = open->opening_ticket;
+        open->ticket = open->owed_ticket = open->shown_ticket;
     atomic_store(&open->pass.is_unsettled, open->ticket != 0);
     return open;
 }

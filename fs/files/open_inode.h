@@ -76,7 +76,7 @@ struct open_inode {
     uint64_t flushed_ns;      // boot clock: when the last flush of write-intent records ended
     int write_error;          // what was acknowledged got lost with this error: for the next fsync
     uint64_t ticket;          // newest transaction that changed the inode since it is open
-    uint64_t opening_ticket;  // the newest from before that
+    uint64_t shown_ticket;    // the newest whose change a look can show
     uint64_t mark_ticket;     // of the last holder's mark (fs/operations/holder_mark.h)
     bool has_unknown_changes; // from before: this node may have changed it and not synced
 

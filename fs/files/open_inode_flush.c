@@ -153,8 +153,10 @@ static void follow_with_size(const struct flush_step *step)
         if (size > end)
             size = end;
     }
-    if (size > inode_size(step->inode))
-        inode_set_size(step->inode, size);
+    if (size <= inode_size(step->inode))
+        return;
+    inode_set_size(step->inode, size);
+    step->open->shown_ticket = step->open->ticket;
 }
 
 static void fold_times(const struct flush_step *step)

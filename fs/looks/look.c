@@ -7,11 +7,14 @@
 #include "base/sabotage.h"
 #include "fs/cache/cache.h"
 #include "fs/data/file_usage.h"
+#include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"
+#include "fs/files/open_inode.h"
 #include "fs/locks/lock_types.h"
 #include "fs/looks/look_inode.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 
 static ssize_t look_under_lock(struct volume *volume, const struct glimpse_question *question,
                                struct glimpse_answer *answer)
@@ -143,6 +146,40 @@ static ssize_t serve_usage(struct volume *volume, uint64_t inode, struct glimpse
     return sizeof(wire);
 }
 
+static uint64_t cached_ticket(struct volume *volume, uint64_t inode)
+{
+    const struct cache_identity identity = inode_cache_identity(inode);
+    struct cache_block *block = cache_find(volume->cache, &identity);
+    if (block == NULL)
+        return 0;
+    uint64_t ticket = journal_block_ticket(&block->journal);
+    cache_put(block);
+    return ticket;
+}
+
+// What another node has seen must outlive a crash of this one. A disk's allocations and times need
+// not, or a host without the LUN could never answer for it.
+static int commit_what_is_shown(struct volume *volume, uint64_t inode)
+{
+    struct journal_status status;
+    struct open_inode *open = open_inode_find(volume, inode);
+    if (volume->journal == NULL || SABOTAGE(glimpse_shows_uncommitted))
+        return 0;
+    uint64_t ticket = open != NULL ? open->shown_ticket : cached_ticket(volume, inode);
+    bool has_grown = open != NULL && open->has_size;
+    journal_status_get(volume->journal, &status);
+    if (!has_grown && ticket <= status.ticket_durable)
+        return 0;
+    int result = volume_check_gate(volume);
+    if (result == 0 && has_grown) {
+        open_inode_get(open);
+        result = open_inode_flush_unlocked(open);
+        ticket = open->shown_ticket;
+        open_inode_put(open);
+    }
+    return result != 0 ? result : journal_commit_ticket(volume->journal, ticket);
+}
+
 // Any other error is for the asker to find, and to report, under the lock.
 static bool is_plain_result(ssize_t result)
 {
@@ -166,5 +203,6 @@ ssize_t look_serve(struct volume *volume, const struct glimpse_question *questio
     bool may_wait = is_cached || glimpses_is_written_here(volume->glimpses, question->inode);
     while (may_wait && (result == -EINPROGRESS || result == -ERESTART))
         result = look_under_lock(volume, question, answer);
-    return is_plain_result(result) ? result : GLIMPSE_DECLINED;
+    bool is_valid = is_plain_result(result) && commit_what_is_shown(volume, question->inode) == 0;
+    return is_valid ? result : GLIMPSE_DECLINED;
 }

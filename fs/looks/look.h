@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reading an inode's metadata without disturbing its user (rule 140). The node that writes the file
 // or cannot reach the LUN is asked (fs/locks/glimpse/glimpse.h). Only if none answers is the
-// inode's lock taken. One function reads the inode in both cases, so the results are the same,
-// except that another node's answer may show a change that it has not committed yet.
+// inode's lock taken. One function reads the inode in both cases, so the results are the same.
 //
 // From a coroutine that holds no lock. All functions may wait, and can be interrupted.
 #pragma once

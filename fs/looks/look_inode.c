@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/timespec.h"
-#include "fs/cache/cache.h"
 #include "fs/data/file_inline.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"
@@ -13,7 +12,6 @@
 #include "fs/structures/directory.h"
 #include "fs/structures/xattr.h"
 #include "fs/volume/volume.h"
-#include "journal/journal.h"
 
 static bool may_have_changed_pages(const struct inode *inode, const struct open_inode *open)
 {
@@ -51,22 +49,9 @@ void operation_fill_attributes(const struct inode *inode, struct attributes *out
         out->stat.st_blocks = 1;
 }
 
-// A file that is being written nearly always has a change that is not committed yet. Only those
-// from before it was opened can include its creation.
-static bool is_durable(const struct inode *inode)
-{
-    struct journal_status status = {0};
-    const struct open_inode *open = open_inode_find(inode->volume, inode->number);
-    uint64_t ticket =
-        open != NULL ? open->opening_ticket : journal_block_ticket(&inode->block->journal);
-    if (ticket != 0 && inode->volume->journal != NULL)
-        journal_status_get(inode->volume->journal, &status);
-    return ticket <= status.ticket_durable;
-}
-
 static ssize_t answer_status(const struct inode *inode, struct glimpse_answer *answer)
 {
-    struct look_status status = {.is_durable = is_durable(inode)};
+    struct look_status status = {};
     struct look_status_wire wire;
     if (answer->room < sizeof(wire))
         return -ERANGE;

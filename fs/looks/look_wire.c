@@ -39,7 +39,6 @@ void look_status_encode(const struct look_status *status, struct look_status_wir
         .project = le32_make(attributes->project),
         .claim_node_id = le32_make(status->claim.node_id),
         .hands_project_down = attributes->hands_project_down,
-        .is_durable = status->is_durable,
     };
     memcpy(wire->export_id, status->claim.export_id, sizeof(wire->export_id));
 }
@@ -50,7 +49,6 @@ void look_status_decode(const struct look_status_wire *wire, uint64_t inode, uin
     status->claim = (struct disk_claim){.generation = le64_get(wire->claim_generation),
                                         .node_id = le32_get(wire->claim_node_id)};
     memcpy(status->claim.export_id, wire->export_id, sizeof(wire->export_id));
-    status->is_durable = wire->is_durable != 0;
     status->attributes = (struct attributes){
         .inode = inode,
         .generation = generation,

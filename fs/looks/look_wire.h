@@ -26,7 +26,6 @@ enum look_kind {
 struct look_status {
     struct attributes attributes;
     struct disk_claim claim;
-    bool is_durable; // the inode outlives a crash of the node that holds its lock
 };
 
 struct look_time_wire {
@@ -39,7 +38,7 @@ struct look_status_wire {
     le32_t mode, link_count, uid, gid;                          // 96
     le32_t xattr_count, protection, project, claim_node_id;     // 112
     uint8_t export_id[16];                                      // 128
-    uint8_t hands_project_down, is_durable, reserved[6];        // 144
+    uint8_t hands_project_down, reserved[7];                    // 144
 };
 static_assert(sizeof(struct look_status_wire) == 152, "wire size");
 

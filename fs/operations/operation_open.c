@@ -28,15 +28,13 @@ static int check_type(const struct inode *inode)
 }
 
 // A file that another node writes is opened for reading, and closed, without its lock (rule 140).
-// An inode that a crash of that node would undo cannot be kept open.
 static bool is_alive_elsewhere(struct volume *volume, uint64_t number, uint64_t *generation)
 {
     struct look_status status;
     if (look_at_status_elsewhere(volume, number, &status) != 0)
         return false;
     *generation = status.attributes.generation;
-    return S_ISREG(status.attributes.stat.st_mode) && status.attributes.stat.st_nlink > 0 &&
-           (status.is_durable || SABOTAGE(glimpse_opens_uncommitted));
+    return S_ISREG(status.attributes.stat.st_mode) && status.attributes.stat.st_nlink > 0;
 }
 
 static int look_first(struct volume *volume, uint64_t number)

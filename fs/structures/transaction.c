@@ -47,6 +47,7 @@ void transaction_init_for_guest(struct transaction *transaction, struct inode *i
 {
     transaction_init(transaction, inode->volume, goal);
     transaction->late_nodes.inode = inode;
+    transaction->is_unseen = true;
 }
 
 void transaction_add_credits(struct transaction *transaction, uint32_t credits)
@@ -86,7 +87,8 @@ void transaction_change_inode(struct transaction *transaction, struct inode *ino
     store_announced_time(inode);
     if (!inode->is_tidying)
         transaction->volume->upcalls->inode_table_note_change(
-            transaction->volume, inode->number, journal_transaction_ticket(transaction->handle));
+            transaction->volume, inode->number, journal_transaction_ticket(transaction->handle),
+            transaction->is_unseen);
 }
 
 void transaction_adopt_inode(struct transaction *transaction, struct inode *inode)

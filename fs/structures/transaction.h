@@ -44,6 +44,7 @@ struct transaction {
     struct quota_charge charge; // what owners use more or less, of the open handle
     struct late_nodes late_nodes;
     unsigned take_count; // how often shares were taken for it
+    bool is_unseen;      // changes nothing that a look shows but times and block counts (rule 140)
     bool must_fit;       // is refused by quotas even if it may use the last blocks
     bool is_owed;        // completes what was acknowledged: quotas do not refuse it
 };

@@ -44,7 +44,8 @@ struct volume_upcalls {
     int (*volume_allow_shared_maps)(struct volume *volume);
 
     // From a transaction: open files and quotas follow its changes.
-    void (*inode_table_note_change)(struct volume *volume, uint64_t number, uint64_t ticket);
+    void (*inode_table_note_change)(struct volume *volume, uint64_t number, uint64_t ticket,
+                                    bool is_unseen);
     void (*past_blocks_note)(struct volume *volume, uint64_t number);
     int (*quota_charge_begin)(struct quota *quota, struct quota_charge *charge);
     bool (*quota_charge_is_covered)(struct quota *quota, const struct quota_charge *charge);

@@ -139,8 +139,8 @@ static void look_in_one_way(struct story *story, uint64_t label)
     char names[64];
     switch (below(story, 5)) {
     case 0:
-        CHECK(operation_lookup(volume, story->w->directory, "0", &seen) == 0);
         own = attributes_on(story, WRITER, story->disk);
+        CHECK(operation_lookup(volume, story->w->directory, "0", &seen) == 0);
         expect(story, is_same(&seen, &own), "a lookup differs from the writer's attributes");
         break;
     case 1:
@@ -227,12 +227,6 @@ static void list_directory(void *argument)
            operation_read_whole(volume, note.inode, text, sizeof(text)) == 4 &&
                strcmp(text, "note") == 0,
            "a small file has the wrong content");
-    story->running_count--;
-}
-
-static void open_uncommitted(void *argument)
-{
-    struct story *story = argument;
     handoff_close(story->w, LOOKER, handoff_open(story->w, LOOKER, DISK, O_RDONLY));
     story->running_count--;
 }
@@ -249,38 +243,29 @@ static void look_at_stalled_node(void *argument)
 {
     struct story *story = argument;
     struct open_file *disk = handoff_create(story->w, WRITER, DISK);
+    struct attributes size = {.stat.st_size = DISK_BLOCKS * BLOCK_BYTES};
+    CHECK(operation_set_attributes(volume_of(story, WRITER), handoff_stat(story->w, WRITER, DISK),
+                                   &size, SET_SIZE, &size) == 0);
     struct open_file *note = handoff_create(story->w, WRITER, NOTE);
     CHECK(operation_write(volume_of(story, WRITER), note, 0, "note", 4) == 4);
     handoff_close(story->w, WRITER, note);
     story->file_count = MORE_FILES + (unsigned)below(story, 200);
     for (unsigned name = MORE_FILES; name < story->file_count; name++)
         handoff_close(story->w, WRITER, handoff_create(story->w, WRITER, name));
-    bool is_committed = below(story, 2) == 0;
+    bool is_committed = below(story, 4) != 0;
     CHECK(!is_committed || operation_sync_volume(volume_of(story, WRITER)) == 0);
-    struct look_status status;
-    CHECK(look_at_status(volume_of(story, WRITER), handoff_stat(story->w, WRITER, DISK), &status) ==
-          0);
+    write_block(story, WRITER, disk, 1);
     stall_writer(story);
     if (below(story, 2) == 0)
         report_stall(story, 1);
     start(story, list_directory);
     handoff_sleep(story->w, second_ns / 2);
     report_stall(story, 2);
-    expect(story, story->running_count == 0, "a listing waits for a stalled node");
-    struct file_usage usage;
-    uint64_t number = status.attributes.inode;
-    expect(story,
-           look_at_usage(volume_of(story, LOOKER), number, NULL, NULL, &usage) == -EAGAIN &&
-               operation_get_usage(volume_of(story, LOOKER), number, NULL, NULL, &usage) == -EAGAIN,
-           "a file's usage is counted while a node is stalled");
-    expect(story, lock_table_oldest_request_ns(volume_of(story, LOOKER)->locks) == UINT64_MAX,
-           "a listing has left a request for a stalled node's lock");
-    start(story, open_uncommitted);
-    report_stall(story, 2);
-    expect(story, status.is_durable || story->running_count > 0,
-           "a file was opened that a crash can undo");
-    expect(story, !status.is_durable || story->running_count == 0,
-           "opening a file waits for a stalled node");
+    bool waits = lock_table_oldest_request_ns(volume_of(story, LOOKER)->locks) != UINT64_MAX;
+    if (is_committed)
+        expect(story, story->running_count == 0 && !waits, "a listing waits for a stalled node");
+    else
+        expect(story, story->running_count > 0 && waits, "a listing shows what a crash can undo");
     resume_writer(story);
     wait_for_all(story);
     handoff_close(story->w, WRITER, disk);

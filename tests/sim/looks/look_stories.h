@@ -9,7 +9,8 @@
 // which take the lock, are seen at once.
 const char *look_story_running_disk(uint64_t seed);
 // A node loses the LUN with changes in its journal. Its directory and files can still be listed,
-// also by a look that was already waiting, and no request for its locks remains.
+// also by a look that was already waiting, and no request for its locks remains. If the changes are
+// not committed, the look waits.
 const char *look_story_stalled_node(uint64_t seed);
 // A stalled writer cannot answer from its cache. The look asks for the lock, so its wait is
 // bounded.

@@ -603,7 +603,7 @@ int operation_get_claim(struct volume *volume, uint64_t inode, struct disk_claim
 
 int look_at_status(struct volume *volume, uint64_t inode, struct look_status *status)
 {
-    *status = (struct look_status){.is_durable = true};
+    *status = (struct look_status){};
     return operation_get_attributes(volume, inode, &status->attributes);
 }
 

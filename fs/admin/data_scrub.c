@@ -60,7 +60,8 @@ static int note_lost(struct volume *volume, uint64_t inode, const struct extent 
         result = extent_map_lookup(&walk.inode, piece->file_block + i, &now);
         if (result == 0 && now.state == EXTENT_WRITTEN_RUN &&
             extent_from(&now, piece->file_block + i).volume_block == piece->volume_block + i)
-            lost_data_note(volume, inode, piece->file_block + i, piece->volume_block + i);
+            lost_data_note(volume, inode, inode_generation(&walk.inode), piece->file_block + i,
+                           piece->volume_block + i);
     }
     extent_walk_release(&walk);
     return result;

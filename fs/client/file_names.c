@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -15,8 +16,9 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/json.h"
+#include "base/memory.h"
 
-enum { KEY_BYTES = 24, RECORD_BYTES_MAX = KEY_BYTES + PATH_MAX, REPORT = STDOUT_FILENO };
+enum { KEY_BYTES = 24, RECORD_BYTES_MAX = 2 * KEY_BYTES + PATH_MAX, REPORT = STDOUT_FILENO };
 
 static const char *key_of(uint64_t inode, char key[KEY_BYTES])
 {
@@ -24,20 +26,37 @@ static const char *key_of(uint64_t inode, char key[KEY_BYTES])
     return key;
 }
 
-// --- the child: writes "INODE PATH" and a 0 for each file that it finds --------------------------
+// --- the child: writes "INODE GENERATION PATH" and a 0 for each file that it finds ---------------
 
 struct search {
-    struct json_object *wanted;      // by inode number
+    struct json_object *wanted;      // by inode number: whether its generation is wanted too
     struct json_object *directories; // paths, in the order in which they are read
     dev_t device;
 };
+
+// The low 32 bits, or -1 if unknown. A FUSE file handle has them after the node ID. Getting one
+// takes only a lookup, whereas opening the file would take its lock from a running disk.
+static int64_t generation_of(const char *path)
+{
+    enum { FILEID_INO64_GEN = 0x81 };
+    uint32_t words[3];
+    int mount;
+    CLEANUP_FREE struct file_handle *handle = memory_new(sizeof(*handle) + sizeof(words));
+    handle->handle_bytes = sizeof(words);
+    if (name_to_handle_at(AT_FDCWD, path, handle, &mount, 0) != 0 ||
+        handle->handle_type != FILEID_INO64_GEN)
+        return -1;
+    memcpy(words, handle->f_handle, sizeof(words));
+    return words[2];
+}
 
 static void report_if_wanted(struct search *search, uint64_t inode, const char *path)
 {
     char key[KEY_BYTES];
     if (!json_object_object_get_ex(search->wanted, key_of(inode, key), NULL))
         return;
-    dprintf(REPORT, "%s %s%c", key, path, '\0');
+    int64_t generation = json_flag(search->wanted, key) ? generation_of(path) : -1;
+    dprintf(REPORT, "%s %" PRId64 " %s%c", key, generation, path, '\0');
     json_object_object_del(search->wanted, key);
     if (json_object_object_length(search->wanted) == 0)
         _exit(0);
@@ -79,7 +98,8 @@ static _Noreturn void run_search(const char *root, struct json_object *rows, int
     for (size_t i = 0; i < json_length(rows); i++) {
         uint64_t inode = json_number(json_at(rows, i), "inode");
         if (inode != 0)
-            json_object_object_add(search.wanted, key_of(inode, key), NULL);
+            json_add_flag(search.wanted, key_of(inode, key),
+                          json_number(json_at(rows, i), "inode_generation") != 0);
     }
     if (json_object_object_length(search.wanted) == 0 || stat(root, &found) != 0)
         _exit(0);
@@ -100,8 +120,11 @@ static size_t take_records(struct file_names *names, char *bytes, size_t length)
     while ((end = memchr(record, '\0', length - (size_t)(record - bytes))) != NULL) {
         char *path = record;
         const char *key = strsep(&path, " ");
+        const char *generation = strsep(&path, " ");
         if (path != NULL)
             json_add_text(names->paths, key, path);
+        if (path != NULL && generation[0] != '-')
+            json_add_number(names->generations, key, strtoull(generation, NULL, 10));
         record = end + 1;
     }
     length -= (size_t)(record - bytes);
@@ -140,13 +163,22 @@ bool file_names_search(struct file_names *names, const char *root, struct json_o
     names->child = child > 0 ? child : 0;
     if (child < 0)
         return false;
-    json_object_put(names->paths);
+    file_names_deinit(names);
     names->paths = json_object_new_object();
+    names->generations = json_object_new_object();
     bool is_complete = collect(names, report, patience_ms);
     kill(child, SIGKILL);
     if (waitpid(child, NULL, is_complete ? 0 : WNOHANG) != 0)
         names->child = 0;
     return is_complete;
+}
+
+bool file_names_is_reused(const struct file_names *names, struct json_object *row)
+{
+    char key[KEY_BYTES];
+    key_of(json_number(row, "inode"), key);
+    return json_object_object_get_ex(names->generations, key, NULL) &&
+           json_number(names->generations, key) != (uint32_t)json_number(row, "inode_generation");
 }
 
 const char *file_names_get(const struct file_names *names, uint64_t inode)
@@ -158,5 +190,6 @@ const char *file_names_get(const struct file_names *names, uint64_t inode)
 void file_names_deinit(struct file_names *names)
 {
     json_object_put(names->paths);
-    names->paths = NULL;
+    json_object_put(names->generations);
+    names->paths = names->generations = NULL;
 }

@@ -13,8 +13,9 @@ struct json_object;
 
 // Zeroed: nothing is known.
 struct file_names {
-    struct json_object *paths; // by inode number
-    pid_t child;               // that was told to end and has not yet; 0: none
+    struct json_object *paths;       // by inode number
+    struct json_object *generations; // their low 32 bits, where a row has asked
+    pid_t child;                     // that was told to end and has not yet; 0: none
 };
 
 // Searches `root`, a directory or a file, for the "inode" of each object in the array `rows`, and
@@ -22,6 +23,8 @@ struct file_names {
 // by then is kept.
 bool file_names_search(struct file_names *names, const char *root, struct json_object *rows,
                        int patience_ms);
+// Whether the row has an "inode_generation", and the file that was found has another one.
+bool file_names_is_reused(const struct file_names *names, struct json_object *row);
 // NULL if it was not found.
 const char *file_names_get(const struct file_names *names, uint64_t inode);
 void file_names_deinit(struct file_names *names);

@@ -12,9 +12,12 @@ void tool_lost_data_name(struct json_object *answer, const char *mount, int pati
     if (json_length(rows) == 0)
         return;
     (void)file_names_search(&names, mount, rows, patience_ms); // the others keep their numbers
-    for (size_t i = 0; i < json_length(rows); i++) {
+    for (size_t i = json_length(rows); i-- > 0;) {
         struct json_object *row = json_at(rows, i);
-        json_add_text(row, "file", file_names_get(&names, json_number(row, "inode")));
+        if (file_names_is_reused(&names, row))
+            json_object_array_del_idx(rows, i, 1);
+        else
+            json_add_text(row, "file", file_names_get(&names, json_number(row, "inode")));
     }
     file_names_deinit(&names);
 }

@@ -67,6 +67,7 @@ static void add_lost_data(const struct status_source *source, struct json_object
     for (unsigned i = 0; lost != NULL && i < lost->count; i++) {
         struct json_object *row = json_append_object(rows);
         json_add_number(row, "inode", lost->ranges[i].inode);
+        json_add_number(row, "inode_generation", lost->ranges[i].generation);
         json_add_number(row, "offset", lost->ranges[i].file_block * BLOCK_BYTES);
         json_add_number(row, "length", lost->ranges[i].block_count * BLOCK_BYTES);
     }

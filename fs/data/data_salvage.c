@@ -29,7 +29,7 @@ static int read_sectors(struct volume *volume, const struct file_piece *at, uint
         if (!medium_is_suspected(result))
             return result;
     }
-    return lost_data_note(volume, at->inode, at->file_block + index, block);
+    return lost_data_note(volume, at->inode, at->generation, at->file_block + index, block);
 }
 
 int data_salvage_range(struct volume *volume, const struct file_piece *at, uint64_t offset,

@@ -8,7 +8,7 @@
 
 // Whole blocks of a file, and where they are read to.
 struct file_piece {
-    uint64_t inode, file_block;
+    uint64_t inode, generation, file_block;
     struct data_piece piece;
 };
 

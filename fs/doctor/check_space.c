@@ -229,12 +229,12 @@ static void check_damage(const struct host_facts *host, const struct volume_fact
 static void check_unreadable(const struct host_facts *host, const struct volume_facts *volume)
 {
     struct json_object *nodes = volume_facts_answer(volume, "nodes");
-    unsigned count = json_count(nodes, "unreadable_data");
     (void)host;
+    if (json_count(nodes, "unreadable_data") > 0 && can_walk(volume))
+        tool_lost_data_name(nodes, volume->directory, SEARCH_MS);
+    unsigned count = json_count(nodes, "unreadable_data");
     if (count == 0)
         return;
-    if (can_walk(volume))
-        tool_lost_data_name(nodes, volume->directory, SEARCH_MS);
     for (unsigned i = 0; i < count && i < NAMED_MAX; i++) {
         TEXT(line, PATH_MAX + 128);
         tool_lost_data_to_text(nodes, i, &line);

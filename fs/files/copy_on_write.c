@@ -288,13 +288,13 @@ static int read_old(struct copy *copy)
 }
 
 // What the patch leaves of one of the copy's blocks.
-static int read_rest_of(struct copy *copy, uint64_t inode, uint64_t block)
+static int read_rest_of(struct copy *copy, struct file_piece at, uint64_t block)
 {
     const struct copy_patch *patch = copy->patch;
     uint64_t begin = block * BLOCK_BYTES;
     size_t from = MAX(patch->offset, begin) - begin;
     size_t to = MIN(patch->offset + patch->length, begin + BLOCK_BYTES) - begin;
-    struct file_piece at = {.inode = inode, .file_block = block};
+    at.file_block = block;
     if (to - from == BLOCK_BYTES || add_pieces(copy, block, block + 1, &at.piece, 0) == 0)
         return 0;
     return data_salvage_around(copy->volume, &at, from, to);
@@ -302,15 +302,15 @@ static int read_rest_of(struct copy *copy, uint64_t inode, uint64_t block)
 
 // A lost sector cannot be copied, and must not become zeros (rule 132). So the copy shrinks to the
 // blocks of the patch, and the others stay shared.
-static int read_only_patched(struct copy *copy, uint64_t inode)
+static int read_only_patched(struct copy *copy, struct file_piece file)
 {
     const struct copy_patch *patch = copy->patch;
     uint64_t first = patch->offset / BLOCK_BYTES;
     narrow(copy, first, MAX(first + 1, howmany(patch->offset + patch->length, BLOCK_BYTES)));
     copy->spare.block_count = copy->end_block - first;
-    int result = read_rest_of(copy, inode, first);
+    int result = read_rest_of(copy, file, first);
     return result == 0 && copy->end_block - 1 > first
-               ? read_rest_of(copy, inode, copy->end_block - 1)
+               ? read_rest_of(copy, file, copy->end_block - 1)
                : result;
 }
 
@@ -337,14 +337,16 @@ static void apply_patch(struct copy *copy, uint64_t *end)
 }
 
 // The copy may be shorter afterwards.
-static int write_copy(struct copy *copy, uint64_t inode, uint64_t size, uint64_t *end)
+static int write_copy(struct copy *copy, uint64_t inode, uint64_t generation, uint64_t size,
+                      uint64_t *end)
 {
     int result = data_source_load(copy->patch->source);
     if (result != 0)
         return result;
     result = read_old(copy);
     if (medium_is_suspected(result))
-        result = read_only_patched(copy, inode);
+        result =
+            read_only_patched(copy, (struct file_piece){.inode = inode, .generation = generation});
     if (result != 0)
         return result;
     zero_behind(copy, size);
@@ -370,7 +372,7 @@ static int run_copy(struct copy *copy, unsigned part_count_max, uint64_t size, u
     if (result != 0)
         return result;
     copy->buffer = block_buffer_new_unfilled(copy->spare.block_count * BLOCK_BYTES);
-    result = write_copy(copy, copy->inode->number, size, end);
+    result = write_copy(copy, copy->inode->number, inode_generation(copy->inode), size, end);
     free(copy->buffer);
     return result != 0 ? result : run_exchange(copy);
 }
@@ -516,7 +518,7 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
             bytes <= COPY_UNIT_BLOCKS * BLOCK_BYTES && open->copies.count >= POOLED_COPIES_MIN;
         pooled = is_pooled ? io_buffers_take(buffers, bytes) : NULL;
         piece.buffer = copy->buffer = pooled != NULL ? pooled : block_buffer_new_unfilled(bytes);
-        result = write_copy(copy, open->number, FORMAT_FILE_BYTES_MAX, end);
+        result = write_copy(copy, open->number, open->generation, FORMAT_FILE_BYTES_MAX, end);
     }
     struct pending_copy pending = {.file_block = copy->first_block, .spare = copy->spare};
     if (result == 0)

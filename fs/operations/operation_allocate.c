@@ -160,7 +160,8 @@ static int zero_bytes(struct inode *inode, const struct extent *run, size_t from
     struct volume *volume = inode->volume;
     uint8_t *buffer = block_buffer_new(BLOCK_BYTES);
     uint64_t offset = run->volume_block * BLOCK_BYTES;
-    struct file_piece at = {inode->number, run->file_block, {run->volume_block, 1, buffer}};
+    struct file_piece at = {
+        inode->number, inode_generation(inode), run->file_block, {run->volume_block, 1, buffer}};
     int result = data_salvage_around(volume, &at, from, to);
     if (result == 0) {
         memset(buffer + from, 0, to - from);

@@ -26,7 +26,8 @@ enum { PIECES_MAX = 64 }; // on their way at once
 
 struct reading {
     struct volume *volume;
-    uint64_t inode, offset, end; // the bytes that are wanted
+    uint64_t inode, generation;
+    uint64_t offset, end; // the bytes that are wanted
     struct data_piece pieces[PIECES_MAX];
     uint64_t file_blocks[PIECES_MAX];
     size_t piece_count;
@@ -36,7 +37,8 @@ static int salvage_pieces(const struct reading *reading)
 {
     int result = 0;
     for (size_t i = 0; i < reading->piece_count && result == 0; i++) {
-        struct file_piece at = {reading->inode, reading->file_blocks[i], reading->pieces[i]};
+        struct file_piece at = {reading->inode, reading->generation, reading->file_blocks[i],
+                                reading->pieces[i]};
         result = data_salvage_range(reading->volume, &at, reading->offset, reading->end);
     }
     return result;
@@ -68,8 +70,11 @@ static int read_run(struct reading *reading, const struct extent *run, uint64_t 
 static int read_blocks(struct inode *inode, struct open_inode *open, uint64_t offset, size_t length,
                        uint8_t *buffer)
 {
-    struct reading reading = {
-        .volume = inode->volume, .inode = inode->number, .offset = offset, .end = offset + length};
+    struct reading reading = {.volume = inode->volume,
+                              .inode = inode->number,
+                              .generation = inode_generation(inode),
+                              .offset = offset,
+                              .end = offset + length};
     uint64_t first = offset / BLOCK_BYTES;
     uint64_t end = (offset + length + BLOCK_BYTES - 1) / BLOCK_BYTES;
     int result = 0;

@@ -316,7 +316,7 @@ static int fill_edge(struct writing *w, uint64_t block)
     uint64_t place = run->volume_block + (block - run->file_block);
     uint8_t *bytes = w->bounce + (block - w->first_block) * BLOCK_BYTES;
     uint64_t begin = block * BLOCK_BYTES;
-    struct file_piece at = {w->open->number, block, {place, 1, bytes}};
+    struct file_piece at = {w->open->number, w->open->generation, block, {place, 1, bytes}};
     int result = data_salvage_around(volume, &at, MAX(w->offset, begin) - begin,
                                      MIN(end_of(w), begin + BLOCK_BYTES) - begin);
     // Behind the end may stand what a write put there that a crash cut off.

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The ranges of files that this node has found unreadable, since its mount or its last scrub of the
 // data. Each is logged once. A range stays listed after it was written again, because I/O threads
-// do that unseen. All on the core.
+// do that unseen, and after its file was deleted: the generation tells that file from a later one
+// with its number. All on the core.
 #pragma once
 
 #include <stdbool.h>
@@ -12,7 +13,7 @@ struct volume;
 enum { LOST_RANGES_MAX = 256 };
 
 struct lost_range {
-    uint64_t inode, file_block, block_count;
+    uint64_t inode, generation, file_block, block_count;
 };
 
 struct lost_data {
@@ -22,6 +23,6 @@ struct lost_data {
 };
 
 // medium_read has found this block of a file lost. Returns -ERROR_DATA_UNREADABLE.
-int lost_data_note(struct volume *volume, uint64_t inode, uint64_t file_block,
+int lost_data_note(struct volume *volume, uint64_t inode, uint64_t generation, uint64_t file_block,
                    uint64_t volume_block);
 void lost_data_forget(struct volume *volume);

@@ -14,6 +14,7 @@
 enum {
     LEAVES_MAX = 16, // that are read of one tree
     LOOKUPS_MIN = 2, // of reference counts, in each of them
+    THICK_PERCENT_MIN = 90,
 };
 
 // --- nodes ---------------------------------------------------------------------------------------
@@ -248,7 +249,8 @@ int space_estimate_thick_shared(struct space_reader *reader, uint64_t number, ui
     struct format_inode inode;
     int result = read_inode(reader, number, disk, &inode);
     if (result == 0 && S_ISREG(inode.mode) && (inode.mode & (S_IWUSR | S_IWGRP | S_IWOTH)) != 0 &&
-        (inode.flags & INODE_FLAG_IMMUTABLE) == 0 && inode.block_count >= inode.size / BLOCK_BYTES)
+        (inode.flags & INODE_FLAG_IMMUTABLE) == 0 &&
+        inode.block_count >= inode.size / BLOCK_BYTES * THICK_PERCENT_MIN / 100)
         result = add_file(reader, disk, &inode, 0, &all);
     if (result == 0 && all.shared_count > 0)
         result = add_file(reader, disk, &inode, FORMAT_FILE_SPARE_BLOCK, &past);

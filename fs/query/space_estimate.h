@@ -42,6 +42,7 @@ struct space_freeing {
 // rest of a truncation, debts and past extents.
 void space_estimate_freeing(struct space_reader *reader, uint32_t slot, struct space_freeing *sum);
 
-// The shared blocks of a thick file: one that can be written, and has at least as much space as its
-// size. 0 for any other inode, at the cost of one read. Returns 0 or an error.
+// The shared blocks of a thick file: one that can be written, and has space for 90 % of its size,
+// so that a few discards do not hide it. 0 for any other inode, at the cost of one read. Returns 0
+// or an error.
 int space_estimate_thick_shared(struct space_reader *reader, uint64_t inode, uint64_t *block_count);

@@ -85,6 +85,7 @@ struct walk {
     const struct format_inode *inode;
     uint64_t first; // extents count from this file block on
     double blocks, shared;
+    uint32_t phase; // of the last lookup
 };
 
 // How the walk has come to a node.
@@ -124,11 +125,20 @@ static bool may_be_shared(const struct way *way, const struct format_extent *ext
             extent->file_block >= FORMAT_FILE_PAST_BLOCK);
 }
 
-// Each lookup is for the extent in the middle of an equal part of the `doubtful` blocks.
+// Where in its part the next lookup is, from 0 to 1. A fixed place would meet only one kind of
+// extent if shared and unshared ones alternate. Steps of the golden ratio have no short period.
+static double next_phase(struct walk *walk)
+{
+    walk->phase += 0x9e3779b9;
+    return walk->phase / 0x1p32;
+}
+
+// Each lookup is for one extent in an equal part of the `doubtful` blocks.
 static int add_shared_extents(struct walk *walk, const struct way *way,
                               const struct format_node *leaf, uint64_t doubtful)
 {
-    double part = (double)doubtful / MAX(way->budget, LOOKUPS_MIN), next = part / 2, end = 0;
+    double part = (double)doubtful / MAX(way->budget, LOOKUPS_MIN), end = 0;
+    double part_first = 0, next = part * next_phase(walk);
     for (unsigned i = 0; i < leaf->item_count; i++) {
         struct format_item item = format_node_item(leaf, i);
         struct format_extent extent;
@@ -143,7 +153,8 @@ static int add_shared_extents(struct walk *walk, const struct way *way,
         }
         while (next < end) {
             walk->shared += is_shared ? way->weight * part : 0;
-            next += part;
+            part_first += part;
+            next = part_first + part * next_phase(walk);
         }
     }
     return 0;

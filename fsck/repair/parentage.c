@@ -45,8 +45,10 @@ struct puzzle {
     struct holder *holders;
     size_t holder_count;
     struct holder *unknown; // the last one
-    // The destroyed inodes, if they are all the unknown files and each has a namesake with a map.
+    // The destroyed inodes other than directories, if each has a namesake with a map.
     struct block_numbers namesakes;
+    bool lacks_namesake;
+    uint64_t unknown_count;  // the most unknown files that there can be
     struct knowledge *known; // of each loose node
     // The writer, if the node is from the life of the file that has this number now. Otherwise 0.
     uint64_t *living_writers;
@@ -87,28 +89,45 @@ static bool was_interrupted(const struct check *check)
            check->lost_nodes.newest_version > mounted;
 }
 
+static bool has_lost_own_node(const struct check *check, uint16_t seen)
+{
+    for (size_t i = 0; i < check->lost_nodes.count; i++) {
+        const struct lost_node *lost = &check->lost_nodes.all[i];
+        if (lost->tree == LOST_IN_OWN_TREE &&
+            inode_table_find(&check->inodes, lost->inode)->seen & seen)
+            return true;
+    }
+    return false;
+}
+
+// Whether files may be missing of which not even a destroyed directory is a trace.
+static bool may_lack_any_file(const struct check *check)
+{
+    const uint64_t *found = check->found.counts;
+    return was_interrupted(check) ||
+           found[PROBLEM_ORPHAN_TREE] + found[PROBLEM_ORPHAN_ITEM] + found[PROBLEM_SLOT_STATE] +
+                   found[PROBLEM_JOURNAL] + found[PROBLEM_ROOT] + found[PROBLEM_INODE_FIELDS] +
+                   found[PROBLEM_DIRENT] + found[PROBLEM_DIRENT_TARGET] >
+               0 ||
+           has_lost_own_node(check, INODE_SEEN_MAP_TREE);
+}
+
+static bool is_directory(const struct inode_record *record)
+{
+    return record->type == DT_DIR || record->seen & INODE_SEEN_ROOT;
+}
+
 // A destroyed inode is one such file. Lost names, lists and debts may stand for any number.
 static uint64_t count_unknown_files(const struct check *check)
 {
-    const uint64_t *found = check->found.counts;
     uint64_t count = 0;
-    if (was_interrupted(check) || found[PROBLEM_ORPHAN_TREE] + found[PROBLEM_ORPHAN_ITEM] +
-                                          found[PROBLEM_SLOT_STATE] + found[PROBLEM_JOURNAL] +
-                                          found[PROBLEM_ROOT] + found[PROBLEM_INODE_FIELDS] +
-                                          found[PROBLEM_DIRENT] + found[PROBLEM_DIRENT_TARGET] >
-                                      0)
+    if (may_lack_any_file(check) || has_lost_own_node(check, INODE_SEEN_DIRECTORY))
         return COUNTLESS;
-    for (size_t i = 0; i < check->lost_nodes.count; i++) {
-        const struct lost_node *lost = &check->lost_nodes.all[i];
-        uint16_t seen = inode_table_find(&check->inodes, lost->inode)->seen;
-        if (lost->tree == LOST_IN_OWN_TREE && seen & (INODE_SEEN_DIRECTORY | INODE_SEEN_MAP_TREE))
-            return COUNTLESS;
-    }
     for (size_t i = 0; i < check->inodes.count; i++) {
         const struct inode_record *record = &check->inodes.records[i];
         if (record->seen & INODE_SEEN_VALID)
             continue;
-        if (record->type == DT_DIR || record->seen & INODE_SEEN_ROOT)
+        if (is_directory(record))
             return COUNTLESS;
         count++;
     }
@@ -211,11 +230,12 @@ static bool has_namesake_with_map(const struct inode_table *inodes, uint64_t ino
 static void find_namesakes(struct puzzle *puzzle)
 {
     const struct inode_table *inodes = &puzzle->check->inodes;
-    for (size_t i = 0; i < inodes->count && puzzle->unknown->copies != COUNTLESS; i++) {
-        if (inodes->records[i].seen & INODE_SEEN_VALID)
+    for (size_t i = 0; i < inodes->count; i++) {
+        if (inodes->records[i].seen & INODE_SEEN_VALID || is_directory(&inodes->records[i]))
             continue;
         if (!has_namesake_with_map(inodes, inodes->records[i].number)) {
             puzzle->namesakes.count = 0;
+            puzzle->lacks_namesake = true;
             return;
         }
         block_numbers_add(&puzzle->namesakes, inodes->records[i].number);
@@ -378,18 +398,26 @@ static uint64_t count_unknown_relatives(const struct puzzle *puzzle, const size_
     return most;
 }
 
-// Nobody knows what a destroyed inode without a namesake had. An interrupted repair may have given
-// a lost node all but these leaves, and left no trace of that.
+// A destroyed directory is taken to have had no file of this family, unless the leaves have more
+// ways than the known relatives explain. Then, or if a destroyed inode has no namesake, any unknown
+// file may be a relative, and a leaf is denied only to the known files of other families.
 static void keep_in_family(struct puzzle *puzzle, const size_t *leaves, size_t count)
 {
     const struct loose_node *all = puzzle->nodes->all;
-    if (puzzle->unknown->copies > puzzle->namesakes.count ||
-        count_unknown_relatives(puzzle, leaves, count) > 0 || was_interrupted(puzzle->check) ||
+    bool is_open = puzzle->lacks_namesake || count_unknown_relatives(puzzle, leaves, count) > 0;
+    if ((is_open && puzzle->unknown->copies == puzzle->namesakes.count) ||
         block_set_has(&puzzle->lenders, all[leaves[0]].writer % FORMAT_BLOCK_COUNT_MAX))
         return;
     for (const size_t *leaf = leaves; leaf < leaves + count; leaf++) {
+        struct knowledge *known = &puzzle->known[*leaf];
         uint64_t relatives = count_relatives(puzzle, *leaf);
-        puzzle->known[*leaf].stays_in_family =
+        if (is_open && relatives > known->unknown_relatives) {
+            relatives += puzzle->unknown->copies - known->unknown_relatives;
+            known->unknown_relatives = puzzle->unknown->copies;
+        } else if (is_open) {
+            continue;
+        }
+        known->stays_in_family =
             relatives > 0 && relatives >= all[*leaf].way_count + all[*leaf].has_lost_copy;
     }
 }
@@ -398,7 +426,8 @@ static void keep_in_family(struct puzzle *puzzle, const size_t *leaves, size_t c
 static bool has_families(const struct puzzle *puzzle, const size_t *leaves, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (count_relatives(puzzle, leaves[i]) == 0)
+        if (count_relatives(puzzle, leaves[i]) == 0 &&
+            puzzle->unknown->copies == puzzle->namesakes.count)
             return false;
     }
     for (const struct holder *holder = puzzle->holders; holder < puzzle->unknown; holder++) {
@@ -423,6 +452,18 @@ static bool may_be_superseded(const struct loose_nodes *nodes, const struct loos
     return may && !node->is_reached;
 }
 
+// If no leaf is left to other unknown files than the namesakes, no inner node is either.
+static void bound_unknown_files(struct puzzle *puzzle, const size_t *leaves, size_t count)
+{
+    for (const size_t *leaf = leaves; leaf < leaves + count; leaf++) {
+        const struct knowledge *known = &puzzle->known[*leaf];
+        if (!known->stays_in_family || known->unknown_relatives > puzzle->namesakes.count)
+            return;
+    }
+    if (count > 0)
+        puzzle->unknown->copies = puzzle->namesakes.count;
+}
+
 static void begin(struct puzzle *puzzle)
 {
     const struct loose_nodes *nodes = puzzle->nodes;
@@ -430,6 +471,7 @@ static void begin(struct puzzle *puzzle)
     size_t count = 0;
     for (struct holder *holder = puzzle->holders; holder <= puzzle->unknown; holder++)
         holder->child_count = 0;
+    puzzle->unknown->copies = puzzle->unknown_count;
     for (size_t i = 0; i < nodes->count; i++) {
         const struct loose_node *node = &nodes->all[i];
         free(puzzle->known[i].decisions);
@@ -440,7 +482,8 @@ static void begin(struct puzzle *puzzle)
             leaves[count++] = i;
     }
     qsort_r(leaves, count, sizeof(*leaves), compare_by_writer, nodes->all);
-    if (!has_families(puzzle, leaves, count))
+    // An interrupted repair may have given a lost node all but these leaves, and left no trace.
+    if (may_lack_any_file(puzzle->check) || !has_families(puzzle, leaves, count))
         return;
     for (size_t first = 0, end; first < count; first = end) {
         for (end = first;
@@ -448,6 +491,7 @@ static void begin(struct puzzle *puzzle)
             end++;
         keep_in_family(puzzle, leaves + first, end - first);
     }
+    bound_unknown_files(puzzle, leaves, count);
 }
 
 // --- by its place --------------------------------------------------------------------------------
@@ -733,7 +777,7 @@ static bool assumes_families(const struct puzzle *puzzle)
 {
     for (size_t i = 0; i < puzzle->nodes->count; i++) {
         if (puzzle->known[i].stays_in_family &&
-            puzzle->known[i].unknown_relatives < puzzle->unknown->copies)
+            puzzle->known[i].unknown_relatives < puzzle->unknown_count)
             return true;
         for (const struct holder *holder = puzzle->holders;
              holder < puzzle->unknown && puzzle->known[i].stays_in_family; holder++) {
@@ -753,7 +797,8 @@ void parentage_decide(struct parentage *parentage, struct check *check,
         if (nodes->all[i].is_lost && nodes->all[i].level != 0)
             add_holder(puzzle, &nodes->all[i], 1);
     }
-    add_holder(puzzle, NULL, count_unknown_files(check));
+    puzzle->unknown_count = count_unknown_files(check);
+    add_holder(puzzle, NULL, puzzle->unknown_count);
     puzzle->unknown = &puzzle->holders[puzzle->holder_count - 1];
     puzzle->known = memory_new((nodes->count + 1) * sizeof(*puzzle->known));
     find_living_writers(puzzle);

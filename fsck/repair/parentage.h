@@ -10,9 +10,9 @@
 //   by its blocks  A file has a leaf if its block count cannot be reached without it, even with
 //                  all other candidates and all that was destroyed.
 //
-// Files whose inodes are destroyed may have nodes too. If there are none, or each has a namesake
-// that tells its family, a writer's leaves are taken to be in its own family as far as the counts
-// allow.
+// Files whose inodes are destroyed may have nodes too. A writer's leaves are taken to be in its own
+// family as far as the counts allow. A namesake tells the family of a destroyed inode, and one
+// without a namesake may be of any.
 //
 // The memory is linear in the nodes and their ways, and the time in the pairs of lost and loose
 // nodes.

@@ -19,8 +19,9 @@ enum salvage_kind {
     SALVAGE_KINDS,
 };
 
-// Leaves the volume unmounted in w->lun, and the inode numbers in w->files.
-void salvage_volume_make(struct maps_world *w, enum salvage_kind kind);
+// Leaves the volume unmounted in w->lun, and the inode numbers in w->files. With SALVAGE_SNAPSHOTS
+// it returns the inode of a directory that has nothing to do with the disks, otherwise 0.
+uint64_t salvage_volume_make(struct maps_world *w, enum salvage_kind kind);
 
 struct salvage_node {
     uint64_t block;

@@ -17,7 +17,7 @@ typedef unsigned long long ull;
 
 enum { TRIALS = 24, RUN_BLOCKS_MAX = 256, INNER_NODES_MAX = 4, OUTPUT_BYTES = 1 << 16 };
 
-enum { VOLUMES_FOR_A_MEAN = 30 };
+enum { VOLUMES_FOR_A_MEAN = 30, LEAF_BLOCKS = 100 };
 
 enum harm { DAMAGE_RUN, DAMAGE_INNER_NODES, DAMAGES };
 
@@ -34,6 +34,7 @@ struct trial {
     enum salvage_kind kind;
     const struct salvage_map *before; // of each file
     struct sim_disk *lun;
+    uint64_t directory; // the unrelated one, which to fsck may have had any file; 0: none
     uint64_t destroyed[RUN_BLOCKS_MAX];
     unsigned number, destroyed_count;
     uint64_t least_blocks, lost_blocks, uncertain_blocks;
@@ -207,7 +208,7 @@ static bool has_lost_inner_node(const struct trial *trial, const struct salvage_
 // Without shared maps, or if one file has lost nodes, it is certain whose each leaf is.
 static bool is_certain(const struct trial *trial)
 {
-    unsigned file_count = 0;
+    unsigned file_count = trial->directory != 0 && is_destroyed(trial, trial->directory);
     for (unsigned i = 0; i < MAPS_FILES; i++)
         file_count += is_destroyed(trial, trial->w->files[i].inode) ||
                       has_lost_inner_node(trial, &trial->before[i]);
@@ -233,12 +234,11 @@ static void describe_trial(const struct trial *trial, FILE *out)
     fputc('\n', out);
 }
 
-static void run_trial(struct trial *trial, enum harm harm, struct row *row)
+static void run_trial(struct trial *trial, struct row *row)
 {
     struct maps_world *w = trial->w;
     struct asking dry = {.options.no_changes = true}, real = {.options.is_yes = true};
     struct asking again = dry;
-    do_damage(trial, harm);
     if (trial->destroyed_count == 0)
         return;
     run_fsck(trial, &dry, FSCK_EXIT_UNCORRECTED);
@@ -264,6 +264,40 @@ static void run_trial(struct trial *trial, enum harm harm, struct row *row)
     losses_deinit(&again.losses);
 }
 
+// Destroys the inodes of the last snapshot, an inner node of each disk, and `directory` unless that
+// is 0. Returns the blocks that are lost.
+static uint64_t lose_last_snapshot(struct maps_world *w, const struct salvage_map *before,
+                                   uint64_t directory)
+{
+    struct trial trial = {w, SALVAGE_SNAPSHOTS, before, sim_disk_clone(w->lun, &w->world, NULL),
+                          .number = TRIALS + (directory != 0)};
+    unsigned disk_count = strcmp(w->files[0].name, w->files[1].name) == 0 ? 1 : 2, end = 0;
+    while (end < MAPS_FILES && w->files[end].inode != 0)
+        end++;
+    for (unsigned i = 0; i < disk_count; i++) {
+        const struct salvage_node *node = before[i].nodes, *last = node + before[i].node_count - 1;
+        while (node < last && node->level == 0)
+            node++;
+        destroy(&trial, node->block, true);
+        destroy(&trial, w->files[end - disk_count + i].inode, true);
+    }
+    if (directory != 0)
+        destroy(&trial, directory, true);
+    run_trial(&trial, &(struct row){});
+    sim_disk_free(trial.lun);
+    return trial.lost_blocks;
+}
+
+static void try_unrelated_directory(struct maps_world *w, const struct salvage_map *before,
+                                    uint64_t directory)
+{
+    uint64_t without = lose_last_snapshot(w, before, 0);
+    uint64_t with = lose_last_snapshot(w, before, directory);
+    // Its blocks are unexplained, so a block count may no longer tell two versions of a leaf apart.
+    if (with > without + LEAF_BLOCKS)
+        maps_fail(w, "an unrelated directory costs the disks %llu blocks", (ull)(with - without));
+}
+
 // --- the program ---------------------------------------------------------------------------------
 
 static void add(void *sum, const void *tally)
@@ -283,17 +317,24 @@ static bool run(void *, struct seeds_history *history, void *sum)
     w->failure[0] = '\0';
     random_init(&w->random, history->seed);
     world_init(&w->world, history->seed, scheduler);
-    salvage_volume_make(w, kind);
+    uint64_t directory = salvage_volume_make(w, kind);
     w->trace = history->trace;
     for (unsigned i = 0; i < MAPS_FILES; i++)
         salvage_map_read(&before[i], w->lun, w->files[i].inode, w->block_count);
     for (unsigned i = 0; i < TRIALS && w->failure[0] == '\0'; i++) {
         enum harm harm = i % 3 == 2 ? DAMAGE_INNER_NODES : DAMAGE_RUN;
-        struct trial trial = {w, kind, before, sim_disk_clone(w->lun, &w->world, NULL),
+        struct trial trial = {w,
+                              kind,
+                              before,
+                              sim_disk_clone(w->lun, &w->world, NULL),
+                              .directory = directory,
                               .number = i};
-        run_trial(&trial, harm, &tally.rows[kind][harm]);
+        do_damage(&trial, harm);
+        run_trial(&trial, &tally.rows[kind][harm]);
         sim_disk_free(trial.lun);
     }
+    if (directory != 0 && w->failure[0] == '\0')
+        try_unrelated_directory(w, before, directory);
     for (unsigned i = 0; i < MAPS_FILES; i++)
         salvage_map_deinit(&before[i]);
     sim_disk_free(w->lun);

@@ -90,6 +90,15 @@ static void take_snapshot(struct maps_world *w, unsigned disk_count, unsigned fi
     }
 }
 
+static uint64_t make_unrelated_directory(struct maps_world *w)
+{
+    struct volume *volume = w->nodes[0].volume;
+    struct attributes directory;
+    CHECK(operation_make_directory(volume, volume->geometry.root_inode, "other", 0700, &root,
+                                   &directory) == 0);
+    return directory.inode;
+}
+
 static void make_snapshots(struct maps_world *w)
 {
     unsigned disk_count = 1 + (unsigned)maps_draw(w, 2),
@@ -114,11 +123,12 @@ static void make_any(struct maps_world *w)
 struct making {
     struct maps_world *w;
     enum salvage_kind kind;
+    uint64_t directory;
 };
 
 static void make(void *argument)
 {
-    const struct making *making = argument;
+    struct making *making = argument;
     struct maps_world *w = making->w;
     if (making->kind == SALVAGE_PLAIN)
         make_disks(w, 2);
@@ -126,6 +136,8 @@ static void make(void *argument)
         make_snapshots(w);
     else
         make_any(w);
+    if (making->kind == SALVAGE_SNAPSHOTS)
+        making->directory = make_unrelated_directory(w);
     for (struct maps_file *file = w->files; file < w->files + MAPS_FILES; file++) {
         maps_close(w, file);
         if (file->inode != 0)
@@ -133,7 +145,7 @@ static void make(void *argument)
     }
 }
 
-void salvage_volume_make(struct maps_world *w, enum salvage_kind kind)
+uint64_t salvage_volume_make(struct maps_world *w, enum salvage_kind kind)
 {
     const struct sim_disk_options options = {.size_bytes = VOLUME_BYTES,
                                              .sector_bytes = 512,
@@ -141,11 +153,13 @@ void salvage_volume_make(struct maps_world *w, enum salvage_kind kind)
                                              .latency_ns_max = 50000};
     const struct ring2_geometry geometry = {
         .size_bytes = VOLUME_BYTES, .slot_count = 2, .journal_bytes = JOURNAL_BYTES};
+    struct making making = {.w = w, .kind = kind};
     w->node_count = 1;
     w->lun = sim_disk_new(&w->world, &options);
     ring2_format(&w->world, w->lun, &geometry);
     CHECK(ring2_mount(w->nodes, 1, &w->world, w->lun, false) == 0);
-    ring2_run(&w->world, make, &(struct making){w, kind});
+    ring2_run(&w->world, make, &making);
     CHECK(ring2_unmount(w->nodes, 1) == 0);
     world_run(&w->world);
+    return making.directory;
 }

@@ -657,7 +657,7 @@ static int clone_range_loaded(struct cloning *c, struct range *range)
 
 static int clone_range(struct volume *volume, uint64_t from, uint64_t to, struct range *range)
 {
-    struct inode_locks locks;
+    struct inode_locks locks = {};
     struct copy_slice slice;
     struct cloning c = {
         .slice = SABOTAGE(long_range_whole) ? NULL : copy_slice_init(&slice, volume, &locks)};

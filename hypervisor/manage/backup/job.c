@@ -63,7 +63,7 @@ const struct layout job_settings_layout =
            NAMED("keep_weekly", keep.periods[RETENTION_WEEK], LAYOUT_NUMBER),
            NAMED("keep_monthly", keep.periods[RETENTION_MONTH], LAYOUT_NUMBER),
            NAMED("former_retention", former, LAYOUT_LIST, .item = &former_retention_layout),
-           SETTING(compress, LAYOUT_FLAG), SETTING(library, LAYOUT_FLAG),
+           SETTING(compress, LAYOUT_FLAG), NAMED("library", has_library, LAYOUT_FLAG),
            SETTING(excluded_vms, LAYOUT_LIST, .item = &job_named_layout),
            SETTING(excluded_disks, LAYOUT_LIST, .item = &job_disk_layout),
            SETTING(full_every, LAYOUT_NUMBER, .is_required = true),

@@ -66,7 +66,7 @@ struct job_settings {
     struct layout_optional offset_seconds;
     bool verify, enabled, compress;
     bool all;
-    bool library;           // of each volume too
+    bool has_library;       // of each volume too
     struct layout_list vms; // of struct job_vm
     struct paths tags, folders;
     struct layout_list excluded_vms;   // of struct job_vm

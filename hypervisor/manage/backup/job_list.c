@@ -143,7 +143,7 @@ static void describe(struct json_object *row, const struct backup_job *job, bool
     json_add_number(row, "keep_daily", settings->keep.periods[RETENTION_DAY]);
     json_add_number(row, "keep_weekly", settings->keep.periods[RETENTION_WEEK]);
     json_add_number(row, "keep_monthly", settings->keep.periods[RETENTION_MONTH]);
-    json_add_flag(row, "library", settings->library);
+    json_add_flag(row, "library", settings->has_library);
     json_add_flag(row, "compress", settings->compress);
     json_add_number(row, "full_every", settings->full_every);
     json_add_flag(row, "verify", settings->verify);

@@ -105,7 +105,7 @@ bool library_add_stand_ins(const struct job_settings *settings, struct candidate
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     TEXT(later, 1);
     bool is_done = true;
-    if (!settings->library)
+    if (!settings->has_library)
         return library_remove_stand_ins(settings->id, why);
     mount_type_list_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++)
@@ -116,7 +116,7 @@ bool library_add_stand_ins(const struct job_settings *settings, struct candidate
 // --- updating one --------------------------------------------------------------------------------
 
 struct update {
-    struct json_folder library, stand_in;
+    struct json_folder source, stand_in;
     struct library_index index;
     struct paths names; // of the clones
     struct paths *skipped;
@@ -130,7 +130,7 @@ static bool update_file(struct update *update, const char *path, int original)
     const struct record_file file = library_name_of(path);
     struct stat wanted, found;
     if (fstat(original, &wanted) != 0)
-        return json_folder_fail(&update->library, path, update->why);
+        return json_folder_fail(&update->source, path, update->why);
     struct library_file *entry = layout_list_add(&update->index.files, &file_layout);
     layout_string_set(&entry->path, path);
     entry->mode = wanted.st_mode & ACCESSPERMS;
@@ -145,13 +145,13 @@ static bool update_file(struct update *update, const char *path, int original)
     errno = -result;
     return (result == 0 &&
             futimens(clone, (const struct timespec[]){wanted.st_ctim, wanted.st_ctim}) == 0) ||
-           json_folder_fail(&update->library, path, update->why);
+           json_folder_fail(&update->source, path, update->why);
 }
 
 // `folders` gets it if it is one. What is removed meanwhile is not missed.
 static bool update_entry(struct update *update, const char *path, struct paths *folders)
 {
-    int top = update->library.descriptor;
+    int top = update->source.descriptor;
     CLEANUP_CLOSE int file = path_beneath_open(top, path, O_RDONLY, 0);
     if (file >= 0)
         return update_file(update, path, file);
@@ -162,7 +162,7 @@ static bool update_entry(struct update *update, const char *path, struct paths *
     else if (file == -ENXIO || file == -ELOOP || file == -EMLINK)
         paths_add(update->skipped, path);
     else if (file != -ENOENT)
-        return json_folder_fail(&update->library, path, update->why);
+        return json_folder_fail(&update->source, path, update->why);
     return true;
 }
 
@@ -170,9 +170,9 @@ static bool update_folder(struct update *update, const char *path, struct paths 
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
     CLEANUP_CLOSE int folder =
-        path_beneath_open(update->library.descriptor, *path ? path : ".", O_PATH | O_DIRECTORY, 0);
+        path_beneath_open(update->source.descriptor, *path ? path : ".", O_PATH | O_DIRECTORY, 0);
     bool is_done = paths_add_entries(&names, folder, ".") == 0 || errno == ENOENT ||
-                   json_folder_fail(&update->library, path, update->why);
+                   json_folder_fail(&update->source, path, update->why);
     for (size_t i = 0; is_done && i < names.count; i++) {
         TEXT(entry, 2 * PATH_MAX);
         text_add(&entry, "%s%s%s", path, *path != '\0' ? "/" : "", names.each[i]);
@@ -202,17 +202,17 @@ bool library_open_folder(struct json_folder *folder, struct text *why)
 
 bool library_update(const char *stand_in, struct paths *skipped, struct text *why)
 {
-    struct update update = {.library.descriptor = -1,
+    struct update update = {.source.descriptor = -1,
                             .stand_in.descriptor = -1,
                             .index.version = RECORD_VERSION,
                             .skipped = skipped,
                             .why = why};
     CLEANUP_PATHS struct paths folders = {.count = 0};
-    library_is_stand_in(stand_in, update.library.path);
+    library_is_stand_in(stand_in, update.source.path);
     text_copy(update.stand_in.path, sizeof(update.stand_in.path), stand_in);
     paths_add(&folders, "");
     bool is_done =
-        library_open_folder(&update.library, why) && library_open_folder(&update.stand_in, why);
+        library_open_folder(&update.source, why) && library_open_folder(&update.stand_in, why);
     for (size_t i = 0; is_done && i < folders.count; i++)
         is_done = update_folder(&update, folders.each[i], &folders);
     CLEANUP_JSON struct json_object *index = layout_write(&library_index_layout, &update.index);
@@ -220,7 +220,7 @@ bool library_update(const char *stand_in, struct paths *skipped, struct text *wh
               remove_others(&update);
     library_index_release(&update.index);
     paths_deinit(&update.names);
-    json_folder_close(&update.library);
+    json_folder_close(&update.source);
     json_folder_close(&update.stand_in);
     return is_done;
 }

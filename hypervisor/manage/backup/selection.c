@@ -156,7 +156,7 @@ bool selection_needs_labels(const struct job_settings *settings)
 bool selection_includes(const struct job_settings *settings, const struct candidate *vm)
 {
     if (library_is_stand_in(vm->directory, NULL))
-        return settings->library;
+        return settings->has_library;
     if (job_vm_find(&settings->excluded_vms, vm->id.text) != NULL)
         return false;
     bool is_included = settings->all || job_vm_find(&settings->vms, vm->id.text) != NULL;

@@ -258,7 +258,7 @@ static bool take_values(const struct cli_call *call, struct job_settings *job, s
                       &job->keep.periods[RETENTION_MONTH], why) &&
            take_switch(call, "compress", &job->compress, why) &&
            take_count(cli_value(call, "full-every"), &full_every, &job->full_every, why) &&
-           take_switch(call, "library", &job->library, why) &&
+           take_switch(call, "library", &job->has_library, why) &&
            take_switch(call, "verify", &job->verify, why) &&
            take_switch(call, "enabled", &job->enabled, why);
 }

@@ -63,10 +63,15 @@ struct inode_table {
 
 static void on_flush_timer(struct environment_timer *timer);
 
+// A VM on the mount has no claim. It shows as the file's only writer, with O_DIRECT. A member of an
+// older release does not say what it writes, and two owners would pass the lock back and forth.
 static bool is_owned(struct volume *volume, uint64_t number)
 {
     const struct open_inode *open = open_inode_find(volume, number);
-    return open != NULL && open->keeps_claim;
+    if (open == NULL)
+        return false;
+    return open->keeps_claim || (open->direct_writers > 0 && volume->older_member[0] == '\0' &&
+                                 !glimpses_is_written_elsewhere(volume->glimpses, number));
 }
 
 struct inode_table *inode_table_new(struct volume *volume)
@@ -307,9 +312,11 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     open->has_late_time = unstored_ns != 0;
     if (open->has_late_time)
         glimpses_announce(volume->glimpses, open->number, unstored_ns);
+    // A steady reader shares the lock with a writer on the mount, in multi-writer mode.
+    bool is_patient = !open->keeps_claim && open_inode_has_rivals(open);
+    if (is_owned(volume, open->number))
+        owned_locks_note_loss(&volume->inodes->owned_locks, open->number, is_patient);
     open_inode_note_rivals(open);
-    if (open->keeps_claim)
-        owned_locks_note_loss(&volume->inodes->owned_locks, open->number);
     if (keep != RIGHT_NONE && was_published)
         publish_what_is_kept(open, keep);
     open_inode_put(open);

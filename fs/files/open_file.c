@@ -14,6 +14,11 @@ static bool can_write(int flags)
     return (flags & O_ACCMODE) != O_RDONLY;
 }
 
+static bool writes_directly(int flags)
+{
+    return can_write(flags) && (flags & O_DIRECT) != 0;
+}
+
 struct open_file *open_file_new(struct open_inode *inode, int flags)
 {
     struct open_file *file = malloc(sizeof(*file));
@@ -40,6 +45,8 @@ void open_file_set_flags(struct open_file *file, int flags)
 {
     struct open_inode *open = file->inode;
     bool could_write = can_write(file->flags);
+    open->direct_writers += writes_directly(flags);
+    open->direct_writers -= writes_directly(file->flags);
     file->flags = flags;
     if (could_write == can_write(flags))
         return;

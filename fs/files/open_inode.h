@@ -67,6 +67,7 @@ struct open_inode {
     struct recent_writes recent_writes;
     struct quota_writer quota_writer;
     unsigned cached_handles, writing_handles; // open files of the kernel that are so
+    unsigned direct_writers;                  // handles that can write, with O_DIRECT
 
     struct written_ranges written; // on the device, in the map still unwritten
     struct pending_copies copies;  // their ranges are in `written`, too

@@ -10,6 +10,7 @@
 
 // Long enough for the few requests of which a snapshot or a short read consists.
 static const uint64_t delay_ns = 50000000;
+static const uint64_t patient_delay_ns = 5000000000;
 
 static void arm(struct owned_locks *owned)
 {
@@ -36,10 +37,11 @@ static bool request(const struct owned_locks *owned, uint64_t number)
 static void on_timer(struct environment_timer *timer)
 {
     struct owned_locks *owned = (struct owned_locks *)timer;
+    uint64_t now_ns = environment_boot_ns(owned->volume->environment);
     size_t kept = 0;
     for (size_t i = 0; i < owned->count; i++) {
-        if (request(owned, owned->numbers[i]))
-            owned->numbers[kept++] = owned->numbers[i];
+        if (now_ns < owned->lost[i].due_ns || request(owned, owned->lost[i].number))
+            owned->lost[kept++] = owned->lost[i];
     }
     owned->count = kept;
     if (kept > 0)
@@ -56,20 +58,24 @@ void owned_locks_stop(struct owned_locks *owned)
 {
     if (owned->count > 0)
         environment_timer_disarm(owned->volume->environment, &owned->timer);
-    free(owned->numbers);
+    free(owned->lost);
     *owned = (struct owned_locks){.is_stopped = true};
 }
 
-void owned_locks_note_loss(struct owned_locks *owned, uint64_t number)
+void owned_locks_note_loss(struct owned_locks *owned, uint64_t number, bool is_patient)
 {
+    uint64_t now_ns = environment_boot_ns(owned->volume->environment);
+    struct lost_lock lost = {number, is_patient ? now_ns + patient_delay_ns : now_ns};
     for (size_t i = 0; i < owned->count; i++) {
-        if (owned->numbers[i] == number)
+        if (owned->lost[i].number == number) {
+            owned->lost[i] = lost;
             return;
+        }
     }
     if (owned->is_stopped)
         return;
-    owned->numbers = memory_resize(owned->numbers, owned->count + 1, sizeof(*owned->numbers));
-    owned->numbers[owned->count++] = number;
+    owned->lost = memory_resize(owned->lost, owned->count + 1, sizeof(*owned->lost));
+    owned->lost[owned->count++] = lost;
     if (owned->count == 1)
         arm(owned);
 }

@@ -14,11 +14,16 @@
 
 struct volume;
 
+struct lost_lock {
+    uint64_t number; // of the disk
+    uint64_t due_ns; // boot clock: it is not requested before
+};
+
 struct owned_locks {
     struct environment_timer timer; // first; armed while `count` is not 0
     struct volume *volume;
     bool (*is_owned)(struct volume *volume, uint64_t number);
-    uint64_t *numbers; // of the disks whose lock is away
+    struct lost_lock *lost;
     size_t count;
     bool is_stopped;
 };
@@ -27,5 +32,6 @@ void owned_locks_init(struct owned_locks *owned, struct volume *volume,
                       bool (*is_owned)(struct volume *volume, uint64_t number));
 // Frees it, and nothing more is requested.
 void owned_locks_stop(struct owned_locks *owned);
-// The exclusive lock of a disk that this node owns is going. Does not wait.
-void owned_locks_note_loss(struct owned_locks *owned, uint64_t number);
+// The exclusive lock of a disk that this node owns is going. Does not wait. `is_patient`: it is
+// requested after 5 s instead.
+void owned_locks_note_loss(struct owned_locks *owned, uint64_t number, bool is_patient);

@@ -313,31 +313,110 @@ static void test_removals_of_another_nodes_files_are_fetched_ahead(void **state)
 }
 
 // The messages of a write that follows a look from another node, twice over.
-static void write_after_looks(struct trial *trial)
+static void write_block(struct handoff_world *w, unsigned node, struct open_file *file)
+{
+    void *data = block_buffer_new(BLOCK_BYTES);
+    CHECK(operation_write(w->nodes[node].volume, file, 0, data, BLOCK_BYTES) == BLOCK_BYTES);
+    free(data);
+}
+
+// Counts the messages that A's writes need, each some time after another node has read the file.
+static void write_after_reads(struct trial *trial, struct open_file *disk, uint64_t later_ms)
 {
     struct handoff_world *w = trial->w;
-    struct volume *volume = w->nodes[A].volume;
-    struct open_file *disk = handoff_create(w, A, 0);
-    struct claim_wish wish = {.claim = {.export_id = {1}, .node_id = 1}};
     void *data = block_buffer_new(BLOCK_BYTES);
-    CHECK(operation_claim(volume, disk, &wish) == 0);
-    CHECK(operation_write(volume, disk, 0, data, BLOCK_BYTES) == BLOCK_BYTES);
+    write_block(w, A, disk);
     for (unsigned node = B; node <= C; node++) {
-        handoff_stat(w, node, 0);
-        handoff_sleep(w, 100 * HANDOFF_MS);
+        struct open_file *reader = handoff_open(w, node, 0, O_RDONLY);
+        CHECK(operation_read(w->nodes[node].volume, reader, 0, data, BLOCK_BYTES) == BLOCK_BYTES);
+        handoff_close(w, node, reader);
+        handoff_sleep(w, (node == B ? 200 : later_ms) * HANDOFF_MS);
         struct handoff_costs before = handoff_costs_now(w);
-        CHECK(operation_write(volume, disk, 0, data, BLOCK_BYTES) == BLOCK_BYTES);
+        write_block(w, A, disk);
         trial->found += handoff_costs_since(w, before).messages;
     }
     free(data);
-    CHECK(operation_end_claim(disk, false) == 0);
-    handoff_close(w, A, disk);
 }
 
-static void test_a_disk_needs_no_other_node_after_a_look(void **state)
+static void write_an_export_after_reads(struct trial *trial)
+{
+    struct open_file *disk = handoff_create(trial->w, A, 0);
+    struct claim_wish wish = {.claim = {.export_id = {1}, .node_id = 1}};
+    CHECK(operation_claim(trial->w->nodes[A].volume, disk, &wish) == 0);
+    write_after_reads(trial, disk, 200);
+    CHECK(operation_end_claim(disk, false) == 0);
+    handoff_close(trial->w, A, disk);
+}
+
+static void write_directly_after_reads(struct trial *trial)
+{
+    handoff_close(trial->w, A, handoff_create(trial->w, A, 0));
+    struct open_file *disk = handoff_open(trial->w, A, 0, O_RDWR | O_DIRECT);
+    write_after_reads(trial, disk, 5200);
+    handoff_close(trial->w, A, disk);
+}
+
+static void test_a_disk_needs_no_other_node_after_a_read(void **state)
 {
     (void)state;
-    struct trial trial = {.measured = write_after_looks};
+    struct trial export = {.measured = write_an_export_after_reads};
+    struct trial mount = {.measured = write_directly_after_reads};
+    run(&export);
+    run(&mount);
+    assert_int_equal(export.found, 0);
+    assert_int_equal(mount.found, 0);
+}
+
+// Counts the messages of 2 s in which A writes and B reads all the time.
+static void read_beside_a_writer(struct trial *trial)
+{
+    struct handoff_world *w = trial->w;
+    void *data = block_buffer_new(BLOCK_BYTES);
+    handoff_close(w, A, handoff_create(w, A, 0));
+    struct open_file *writer = handoff_open(w, A, 0, O_RDWR | O_DIRECT);
+    struct open_file *reader = handoff_open(w, B, 0, O_RDONLY | O_DIRECT | O_NOATIME);
+    struct handoff_costs before = {};
+    for (unsigned round = 0; round < 100; round++) {
+        if (round == 50)
+            before = handoff_costs_now(w);
+        write_block(w, A, writer);
+        CHECK(operation_read(w->nodes[B].volume, reader, 0, data, BLOCK_BYTES) == BLOCK_BYTES);
+        handoff_sleep(w, 40 * HANDOFF_MS);
+    }
+    trial->found = handoff_costs_since(w, before).messages;
+    handoff_close(w, A, writer);
+    handoff_close(w, B, reader);
+    free(data);
+}
+
+static void test_a_steady_reader_shares_the_lock_with_a_writer(void **state)
+{
+    (void)state;
+    struct trial trial = {.measured = read_beside_a_writer};
+    run(&trial);
+    assert_int_equal(trial.found, 0);
+}
+
+static void leave_two_writers_idle(struct trial *trial)
+{
+    struct handoff_world *w = trial->w;
+    handoff_close(w, A, handoff_create(w, A, 0));
+    struct open_file *first = handoff_open(w, A, 0, O_RDWR | O_DIRECT);
+    struct open_file *second = handoff_open(w, B, 0, O_RDWR | O_DIRECT);
+    write_block(w, A, first);
+    write_block(w, B, second);
+    handoff_sleep(w, 12000 * HANDOFF_MS);
+    struct handoff_costs before = handoff_costs_now(w);
+    handoff_sleep(w, 12000 * HANDOFF_MS);
+    trial->found = handoff_costs_since(w, before).messages;
+    handoff_close(w, A, first);
+    handoff_close(w, B, second);
+}
+
+static void test_two_idle_writers_leave_the_lock_alone(void **state)
+{
+    (void)state;
+    struct trial trial = {.measured = leave_two_writers_idle};
     run(&trial);
     assert_int_equal(trial.found, 0);
 }
@@ -365,7 +444,9 @@ int main(void)
         cmocka_unit_test(test_a_few_busy_files_leave_the_others_alone),
         cmocka_unit_test(test_removals_share_their_commits),
         cmocka_unit_test(test_removals_of_another_nodes_files_are_fetched_ahead),
-        cmocka_unit_test(test_a_disk_needs_no_other_node_after_a_look),
+        cmocka_unit_test(test_a_disk_needs_no_other_node_after_a_read),
+        cmocka_unit_test(test_a_steady_reader_shares_the_lock_with_a_writer),
+        cmocka_unit_test(test_two_idle_writers_leave_the_lock_alone),
         cmocka_unit_test(test_nobody_starves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

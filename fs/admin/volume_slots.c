@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/falloc.h>
 #include <stdlib.h>
 
 #include "base/block/block_device.h"
@@ -17,8 +16,6 @@
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
-enum { TRIES_MAX = 16 }; // pieces that were too small, before it is given up
-
 struct adding {
     struct volume_change change; // first
     struct volume *volume;
@@ -31,38 +28,33 @@ struct adding {
 
 // --- space -----------------------------------------------------------------------------------
 
-// On the volume's first LUN: heartbeats are written there, and who fences reads them there.
-static void find_places(void *context, const struct extent_report *extent)
-{
-    struct adding *adding = context;
-    uint64_t size = geometry_added_slot_blocks(&adding->volume->geometry);
-    uint64_t first_lun = geometry_head_blocks(&adding->volume->geometry);
-    uint64_t block = extent->volume_offset / BLOCK_BYTES, count = extent->length / BLOCK_BYTES;
-    if (block + count > first_lun)
-        count = block < first_lun ? first_lun - block : 0;
-    for (; count >= size && adding->place_count < FORMAT_SLOT_COUNT_MAX;
-         block += size, count -= size)
-        adding->places[adding->place_count++] = block;
-}
-
-// Extents are as long as free space is: what comes in pieces is of no use, and more is asked for.
+// On the volume's first LUN: heartbeats are written there, and who fences reads them there. From
+// its end, because the last groups are the least used: their free space is in one piece, and no
+// guest needs their locks.
 static int allocate(struct adding *adding, uint32_t wanted, struct text *why)
 {
-    uint64_t bytes = geometry_added_slot_blocks(&adding->volume->geometry) * BLOCK_BYTES;
+    const struct geometry *g = &adding->volume->geometry;
+    uint64_t blocks = geometry_added_slot_blocks(g);
+    struct allocator_wish wish = {.end = geometry_head_blocks(g), .min = blocks, .max = blocks};
+    uint32_t groups_left = g->ag_count;
     int result = 0;
-    for (uint32_t i = 0; adding->place_count < wanted && result == 0; i++) {
-        result = i < wanted + TRIES_MAX ? operation_allocate(adding->volume, adding->file,
-                                                             FALLOC_FL_KEEP_SIZE, i * bytes, bytes)
-                                        : -ENOSPC;
-        adding->place_count = 0;
+    while (adding->place_count < wanted && groups_left > 0 && (result == 0 || result == -ENOSPC)) {
+        struct block_run run;
+        wish.from = geometry_ag_first_block(g, groups_left - 1);
+        result = wish.from < wish.end ? room_file_take(adding->volume, adding->inode,
+                                                       adding->place_count * blocks, &wish, &run)
+                                      : -ENOSPC;
         if (result == 0)
-            result = operation_list_extents(adding->volume, adding->inode, find_places, adding);
+            adding->places[adding->place_count++] = run.start_block;
+        else
+            groups_left--;
+        coroutine_pause(adding->volume->scheduler);
     }
     if (result == -ENOSPC) {
         text_add(why, "not enough free space for a slot and its journal: they need ");
-        text_add_size(why, bytes);
+        text_add_size(why, blocks * BLOCK_BYTES);
         text_add(why, " of contiguous space%s",
-                 adding->volume->geometry.further_lun_count > 0 ? " on the first LUN" : "");
+                 g->further_lun_count > 0 ? " on the first LUN" : "");
     }
     return result;
 }

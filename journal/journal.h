@@ -58,6 +58,9 @@ struct journal_callbacks {
     void (*failed)(void *context, int error);
     // How far a replay is, in blocks; called now and then. May be NULL.
     void (*progress)(void *context, uint64_t done, uint64_t total);
+    // A write of this block in place has ended, perhaps with an error. Called before anything that
+    // waits for the write continues, and not in a replay. May be NULL.
+    void (*written)(void *context, uint64_t address);
 };
 
 // One journal: copied by journal_open; what it points to stays the caller's and outlives it.

@@ -164,6 +164,8 @@ static void settle(struct journal *journal, struct journal_write_back *write_bac
         struct journal_write_back_entry *entry = &write_back->entries[i];
         struct journal_block *block = entry->block;
         bool is_written = is_in_place && entry->dirty != NULL;
+        if (entry->dirty != NULL && journal->config.callbacks->written != NULL)
+            journal->config.callbacks->written(journal->config.context, block->address);
         if (is_written)
             journal->counts.write_back_count++;
         if (is_written && block->dirty == entry->dirty)

@@ -22,6 +22,7 @@
 #include "fs/locks/lock_types.h"
 #include "fs/looks/look.h"
 #include "fs/quota/quota.h"
+#include "fs/quota/quota_watch.h"
 #include "fs/volume/volume_look.h"
 #include "journal/journal.h"
 
@@ -94,6 +95,12 @@ static void ask_for_own(struct volume *volume)
     cluster_lock_prefetch(volume->locks, names, has_quotas ? 3 : 2, LOCK_EXCLUSIVE, 0);
 }
 
+static void note_written(void *user, uint64_t address)
+{
+    struct volume *volume = user;
+    quota_watch_note_written(volume->quota, address);
+}
+
 static void make_core(struct volume *volume, struct lock_service *service)
 {
     volume->upcalls = &upcalls;
@@ -103,6 +110,7 @@ static void make_core(struct volume *volume, struct lock_service *service)
     volume->inodes = inode_table_new(volume);
     volume->freeze = freeze_new(volume);
     volume->quota = quota_new(volume);
+    volume->journal_context.written = note_written;
     volume->damage = damage_new(volume);
     volume->space_watch = space_watch_new(volume);
     volume->lun_copier = lun_copier_new(volume);
@@ -119,6 +127,7 @@ static void free_core(struct volume *volume)
     volume->space_watch = NULL;
     damage_free(volume->damage);
     volume->damage = NULL;
+    volume->journal_context.written = NULL;
     quota_free(volume->quota);
     volume->quota = NULL;
     freeze_free(volume->freeze);

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/cluster/recovery.h"
+#include "fs/quota/quota_watch.h"
 
 enum { REPLAY_AGAIN_NS = 1000 * 1000 * 1000 };
 
@@ -140,6 +141,9 @@ static void release_locks(struct cluster *cluster, const struct membership_effec
     const struct membership_node *node = &effect->node;
     log_notice(cluster->config.log, "%s (slot %u) is recovered",
                cluster_node_name(cluster, node->node_id), node->slot);
+    // No record has the writes of that node, or of its replay (rule 146).
+    if (cluster->config.volume->quota != NULL)
+        quota_watch_drop_records(cluster->config.volume->quota);
     dlm_service_recovered(cluster->locks, (struct dlm_node){node->node_id, node->incarnation});
 }
 

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "fs/control/status_volume.h"
 #include "fs/locks/freeze.h"
+#include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
 
 enum { LIMIT_MS_MAX = 3600 * 1000 };
@@ -58,11 +59,13 @@ int status_freeze_end(struct volume *volume, struct json_object *arguments,
         json_add_flag(result, "asked", true);
         return 0;
     }
-    int error = freeze_end(volume->freeze);
+    bool ends_count = status.state == FREEZE_NONE && quota_cancel_switch(volume->quota);
+    int error = ends_count ? -ECANCELED : freeze_end(volume->freeze);
     json_add_flag(result, "held", error == 0);
     json_add_number(result, "for_ms", status.for_ns / ms);
     if (error != 0)
-        *why = ended_text(error);
+        *why = ends_count ? "the volume was not frozen; lunfs quota on was canceled"
+                          : ended_text(error);
     return error;
 }
 

@@ -71,6 +71,13 @@ static void progress(void *context, uint64_t done, uint64_t total)
         format->progress(format->user, done, total);
 }
 
+static void written(void *context, uint64_t address)
+{
+    const struct journal_format_context *format = context;
+    if (format->written != NULL)
+        format->written(format->user, address);
+}
+
 const struct journal_callbacks journal_format_callbacks = {
     .seal = seal,
     .version = version_of,
@@ -79,4 +86,5 @@ const struct journal_callbacks journal_format_callbacks = {
     .header_verify = header_verify,
     .failed = failed,
     .progress = progress,
+    .written = written,
 };

@@ -10,9 +10,10 @@
 // The context of the callbacks: alive as long as the journal.
 struct journal_format_context {
     uint8_t format_id[16];
-    void *user; // of the two below, which may be NULL
+    void *user; // of the three below, which may be NULL
     void (*failed)(void *user, int error);
     void (*progress)(void *user, uint64_t done, uint64_t total);
+    void (*written)(void *user, uint64_t address);
 };
 
 extern const struct journal_callbacks journal_format_callbacks;

@@ -13,6 +13,7 @@
 #include "fs/locks/lock_types.h"
 #include "fs/looks/look_inode.h"
 #include "fs/quota/quota.h"
+#include "fs/quota/quota_watch.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -194,6 +195,8 @@ ssize_t look_serve(struct volume *volume, const struct glimpse_question *questio
     bool is_cached;
     if (question->kind == QUOTA_GLIMPSE_LEDGER)
         return quota_serve_ledger(volume->quota, question, answer);
+    if (question->kind >= QUOTA_GLIMPSE_BEGIN && question->kind <= QUOTA_GLIMPSE_END)
+        return quota_watch_serve(volume->quota, question, answer);
     if (!lock_table_has(volume->locks, lock_name_inode(question->inode)) &&
         !SABOTAGE(glimpse_without_lock))
         return GLIMPSE_DECLINED;

@@ -22,6 +22,7 @@
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota_private.h"
+#include "fs/quota/quota_watch.h"
 #include "fs/volume/volume.h"
 
 // --- life ----------------------------------------------------------------------------------------
@@ -40,6 +41,7 @@ void quota_free(struct quota *quota)
 {
     CHECK(!quota->is_armed && !quota->is_settling && !quota->is_switching);
     CHECK(quota->writing_owners == NULL);
+    quota_watch_drop_records(quota);
     cluster_lock_put(quota->ledger_lock);
     free(quota);
 }

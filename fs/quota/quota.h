@@ -47,7 +47,7 @@ struct quota_row {
 
 enum quota_phase {
     QUOTA_OFF,
-    QUOTA_TURNS_ON, // by this node: the volume is frozen, inodes are counted
+    QUOTA_TURNS_ON, // by this node: inodes are counted
     QUOTA_ON,
     QUOTA_TURNS_OFF,
 };
@@ -71,10 +71,13 @@ void quota_free(struct quota *quota);
 int quota_get_status(struct quota *quota, struct quota_status *status);
 // Whether they are on, as far as that can be read. Waits.
 bool quota_is_on(struct quota *quota);
-// Turns quotas on (the volume is frozen, on all nodes; all inodes are counted; limits of before are
-// kept) or off. Begins, and goes on by itself: quota_get_status says when it is over. 0; -EALREADY:
+// Turns quotas on (all inodes are counted; limits of before are kept) or off, with a short freeze
+// at the end. Begins, and goes on by itself: quota_get_status says when it is over. 0; -EALREADY:
 // they are; -EBUSY: a switch or a freeze is under way here; -EROFS.
 int quota_switch(struct quota *quota, bool on);
+// Makes a count that has not frozen the volume end with -ECANCELED. False if no switch is under
+// way. Does not wait.
+bool quota_cancel_switch(struct quota *quota);
 
 // The rows of a kind, ascending by number, from `first` on: at most `capacity`, their number in
 // `count`; less than `capacity`: there are no more. -ENODATA: quotas are off. Errors of reading.

@@ -2,6 +2,7 @@
 // Between the files of this folder alone.
 #pragma once
 
+#include <sys/queue.h>
 #include <uthash.h>
 
 #include "base/runtime/coroutine.h"
@@ -42,7 +43,9 @@ struct quota {
     enum quota_phase phase;
     uint64_t counted;
     int ended;
-    bool is_switching;
+    struct coroutine *switcher; // NULL until it runs
+    bool is_switching, is_cancelled;
+    LIST_HEAD(, quota_watch_record) watch_records; // for any node's count (quota_watch.c)
 };
 
 // --- ledgers (quota_ledger.c) --------------------------------------------------------------------

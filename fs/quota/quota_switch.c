@@ -3,22 +3,29 @@
 // again, so each transaction knows whether it is charged:
 //
 //   LOCK_SUPERBLOCK EX ─► frozen ─┬─ blocks of buckets and ledgers made, the first time ─► bit 0
-//                                 ├─ inodes counted ─► records, empty ledgers ─► durable ─► bit 1
+//                                 ├─ count finished ─► records, empty ledgers ─► durable ─► bit 1
 //                                 └─ thawed
 //
-// A crash before bit 1 leaves quotas off.
+// A crash before bit 1 leaves quotas off. Most of the count comes before all that (rule 146):
+//
+//   n1  BEGIN ─► reads all ─► TAKE ─► reads X ─► ... ─► frozen ─► TAKE ─► reads Y ─► bit 1
+//   n2   records ── writes X ──┘ {X} ─── changes Y ──── writes Y ──┘ {Y}
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/error.h"
 #include "base/lamport.h"
+#include "base/sabotage.h"
 #include "fs/allocator/allocator.h"
 #include "fs/locks/freeze.h"
+#include "fs/locks/interruptible.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota_count.h"
 #include "fs/quota/quota_private.h"
+#include "fs/quota/quota_watch.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -134,7 +141,8 @@ static int put_new(struct quota *quota, struct quota_bucket *bucket,
     const struct geometry *g = &quota->volume->geometry;
     const struct quota_counted *counted;
     int result = 0;
-    for (counted = count->owners; counted != NULL && result == 0; counted = counted->by_key.next) {
+    for (counted = quota_count_owners(count); counted != NULL && result == 0;
+         counted = counted->by_key.next) {
         struct quota_owner owner = {(enum quota_kind)(counted->key >> 32), (uint32_t)counted->key};
         struct format_quota record;
         if (geometry_quota_bucket_of(g, owner.kind, owner.id) != bucket->slot)
@@ -168,16 +176,6 @@ static int fill_bucket(struct quota *quota, uint32_t slot, const struct quota_co
 
 // --- on, off -------------------------------------------------------------------------------------
 
-static int go_on(void *context, uint64_t inode_count)
-{
-    struct quota *quota = context;
-    quota->counted = inode_count;
-    if (volume_check(quota->volume) != 0)
-        return volume_check(quota->volume);
-    bool is_cancelled = quota->is_stopped || freeze_hold_is_cancelled(quota->volume->freeze);
-    return is_cancelled ? -ECANCELED : 0;
-}
-
 static int write_counts(struct quota *quota, const struct quota_count *count)
 {
     struct volume *volume = quota->volume;
@@ -190,31 +188,59 @@ static int write_counts(struct quota *quota, const struct quota_count *count)
     return result != 0 ? result : journal_sync(volume->journal);
 }
 
-static int count_all(struct quota *quota)
+// One attempt to count.
+struct counting {
+    struct quota *quota;
+    struct quota_count *count;
+    struct quota_watch *watch; // NULL: all is counted under the freeze
+    size_t block_count;        // read in this pass
+    size_t frozen_block_max;
+    bool is_frozen; // stays set unless the count can continue after the thaw
+};
+
+static int check_cancelled(const struct quota *quota)
 {
-    struct quota_count count = {.volume = quota->volume, .go_on = go_on, .context = quota};
-    int result = quota_count_run(&count);
-    if (result == 0)
-        result = write_counts(quota, &count);
-    quota_count_free(&count);
-    return result;
+    int failure = volume_check(quota->volume);
+    return failure != 0 ? failure : quota->is_cancelled ? -ECANCELED : 0;
 }
 
-static int turn_on(struct quota *quota)
+static int note_progress(void *context, uint64_t inode_count)
 {
-    struct volume *volume = quota->volume;
-    int result = make_blocks(volume);
+    struct counting *counting = context;
+    struct quota *quota = counting->quota;
+    quota->counted = inode_count;
+    counting->block_count++;
+    if (counting->is_frozen && freeze_hold_is_cancelled(quota->volume->freeze))
+        return -ECANCELED;
+    return check_cancelled(quota);
+}
+
+static int turn_on(struct counting *counting)
+{
+    struct volume *volume = counting->quota->volume;
+    int result = 0;
+    counting->is_frozen = true;
+    if (counting->watch != NULL && !SABOTAGE(recount_skips_last_writes))
+        result = quota_watch_collect(counting->watch, counting->count, true);
     if (result == 0)
-        result = count_all(quota);
+        result = quota_count_finish(counting->count, counting->frozen_block_max);
+    if (freeze_hold_is_cancelled(volume->freeze))
+        return -ECANCELED;
+    if (result == -EAGAIN)
+        counting->is_frozen = false;
+    if (result == 0)
+        result = make_blocks(volume);
+    if (result == 0)
+        result = write_counts(counting->quota, counting->count);
     if (result == 0)
         result = superblock_change_ro_compat(volume, FEATURE_RO_COMPAT_QUOTAS, 0);
     return result;
 }
 
-static int turn(struct quota *quota)
+static int turn_locked(struct quota *quota, struct counting *counting)
 {
     struct volume *volume = quota->volume;
-    bool is_on = quota->phase == QUOTA_TURNS_ON;
+    bool is_on = counting != NULL;
     int result = freeze_hold(volume->freeze);
     if (result != 0)
         return result;
@@ -223,13 +249,121 @@ static int turn(struct quota *quota)
     if (result == 0 && quota->is_on == is_on)
         result = -EALREADY;
     if (result == 0)
-        result = is_on ? turn_on(quota)
+        result = is_on ? turn_on(counting)
                        : superblock_change_ro_compat(volume, 0, FEATURE_RO_COMPAT_QUOTAS);
     quota->is_ledger_bad = quota->is_ledger_bad && result != 0;
     quota_look_again(quota);
     freeze_let_go(volume->freeze);
     return result;
 }
+
+// Without `counting` it turns them off.
+static int turn(struct quota *quota, struct counting *counting)
+{
+    int result;
+    struct cluster_lock *lock =
+        quota_lock(quota->volume, lock_name_superblock(), LOCK_EXCLUSIVE, &result);
+    if (result != 0)
+        return result;
+    result = check_cancelled(quota);
+    if (result == 0)
+        result = turn_locked(quota, counting);
+    quota_unlock(lock, LOCK_EXCLUSIVE);
+    return result;
+}
+
+// --- before the freeze ---------------------------------------------------------------------------
+
+enum {
+    FIRST_READERS = 2,   // a guest's request queues behind no more than these
+    FEW_BLOCKS = 32,     // a pass that reads no more is as short as it gets
+    PASSES_MAX = 10,     // for writers that keep up with the count
+    FROZEN_BLOCKS = 100, // 50 ms on a LUN that serves 2,000 requests a second
+    FREEZE_TRIES = 8,
+    WATCHED_COUNTS = 3, // before one under the freeze
+    NAP_MS = 20,
+    RETRY_PAUSE_MS = 1000, // lets a joining node finish its mount
+};
+
+static int pause_ms(const struct quota *quota, unsigned ms)
+{
+    for (unsigned slept = 0; slept < ms && check_cancelled(quota) == 0; slept += NAP_MS)
+        environment_sleep(quota->volume->environment, NAP_MS * UINT64_C(1000000));
+    return check_cancelled(quota);
+}
+
+// Each pass reads what was written during the one before. If that does not halve the work, the next
+// one takes more of the LUN.
+static int catch_up(struct counting *counting)
+{
+    unsigned reader_count = FIRST_READERS;
+    size_t before = SIZE_MAX;
+    int result = 0;
+    for (unsigned pass = 0; pass < PASSES_MAX && result == 0 && before > FEW_BLOCKS; pass++) {
+        result = quota_watch_collect(counting->watch, counting->count, false);
+        counting->block_count = 0;
+        if (result == 0)
+            result = quota_count_read(counting->count, reader_count);
+        if (counting->block_count > before / 2)
+            reader_count = MIN(2 * reader_count, QUOTA_COUNT_READERS_MAX);
+        before = counting->block_count;
+    }
+    return result;
+}
+
+// A freeze may find much to read, such as a directory tree that has just moved out of the count's
+// way. It then ends, and the next one may read twice as much. Nor is the count wasted because a
+// backup has frozen the volume.
+static int count_watched(struct counting *counting)
+{
+    struct quota *quota = counting->quota;
+    int result = quota_watch_begin(counting->watch, quota);
+    for (unsigned tries = 1; result == 0; tries++) {
+        bool is_last = tries == FREEZE_TRIES;
+        counting->frozen_block_max = is_last ? SIZE_MAX : (size_t)FROZEN_BLOCKS << (tries - 1);
+        result = catch_up(counting);
+        if (result == 0)
+            result = turn(quota, counting);
+        if ((result != -EAGAIN && result != -EBUSY) || counting->is_frozen || is_last)
+            break;
+        do {
+            result = pause_ms(quota, NAP_MS);
+        } while (result == 0 && freeze_is_under_way(quota->volume->freeze));
+    }
+    quota_watch_end(counting->watch);
+    return result;
+}
+
+static int count_once(struct quota *quota, bool is_watched)
+{
+    struct quota_watch watch;
+    struct counting counting = {
+        .quota = quota, .watch = is_watched ? &watch : NULL, .frozen_block_max = SIZE_MAX};
+    counting.count = quota_count_new(quota->volume, note_progress, &counting);
+    int result = is_watched ? count_watched(&counting) : turn(quota, &counting);
+    quota_count_free(counting.count);
+    return result;
+}
+
+static int count_and_turn_on(struct quota *quota)
+{
+    struct volume *volume = quota->volume;
+    for (unsigned i = 0; i < WATCHED_COUNTS && volume->older_member[0] == '\0'; i++) {
+        int result = count_once(quota, true);
+        if (result != -ESTALE)
+            return result;
+        result = pause_ms(quota, RETRY_PAUSE_MS);
+        if (result != 0)
+            return result;
+    }
+    log_notice(volume->log, "%s: counting all files for quotas under a freeze, because %s",
+               volume->device->name,
+               volume->older_member[0] != '\0' ? "a node runs an older release"
+                                               : "the changes of all nodes could not be tracked");
+    return count_once(quota, false);
+}
+
+// --- the switch ----------------------------------------------------------------------------------
 
 static void tell(struct quota *quota, int result)
 {
@@ -247,12 +381,9 @@ static void run(void *argument)
 {
     struct quota *quota = argument;
     struct volume *volume = quota->volume;
-    int result;
-    struct cluster_lock *lock = quota_lock(volume, lock_name_superblock(), LOCK_EXCLUSIVE, &result);
-    if (result == 0) {
-        result = turn(quota);
-        quota_unlock(lock, LOCK_EXCLUSIVE);
-    }
+    quota->switcher = coroutine_current(volume->scheduler);
+    int result = quota->phase == QUOTA_TURNS_ON ? count_and_turn_on(quota) : turn(quota, NULL);
+    quota->switcher = NULL;
     if (result == 0)
         volume->upcalls->volume_spread_update(volume);
     tell(quota, result);
@@ -278,8 +409,17 @@ int quota_switch(struct quota *quota, bool on)
     if (quota->is_switching)
         return -EBUSY;
     quota->is_switching = true;
+    quota->is_cancelled = false;
     quota->phase = on ? QUOTA_TURNS_ON : QUOTA_TURNS_OFF;
     quota->counted = 0;
     coroutine_start(volume->scheduler, "switch quotas", run, quota);
     return 0;
+}
+
+bool quota_cancel_switch(struct quota *quota)
+{
+    quota->is_cancelled = quota->is_switching;
+    if (quota->switcher != NULL)
+        interruptible_end(quota->volume, quota->switcher, -EINTR);
+    return quota->is_switching;
 }

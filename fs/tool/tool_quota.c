@@ -363,7 +363,7 @@ static int turn(const struct asking *asking, bool on)
     bool is_done = strcmp(json_text(answer, "phase"), wanted) == 0;
     if (!is_done)
         tool_fail(0, "quotas on %s could not be turned %s: %s", asking->target.name, wanted,
-                  json_text(answer, "ended"));
+                  json_text_or(answer, "ended", "it was interrupted; try again"));
     else if (on)
         tool_report(asking->call, switch_result(wanted, true, counted),
                     "quotas on %s are on: %llu file%s counted", asking->target.name, counted,

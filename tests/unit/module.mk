@@ -464,7 +464,13 @@ tests/unit/test_long_requests_SOURCES   := tests/unit/fs/operations/test_long_re
 tests/unit/test_long_requests_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_long_requests_LDLIBS    := -lcmocka -lz
 
-# The same three as sabotage programs (tests/sim/mutation/unit_hunt.h).
+UNIT_TESTS += tests/unit/test_quota_count
+tests/unit/test_quota_count_SOURCES   := tests/unit/fs/quota/test_quota_count.c \
+                                         tests/sim/node/handoff_world.c $(OPERATION_WORLD)
+tests/unit/test_quota_count_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_quota_count_LDLIBS    := -lcmocka -lz
+
+# The same four as sabotage programs (tests/sim/mutation/unit_hunt.h).
 define UNIT_HUNT
 TEST_PROGRAMS += tests/sabotage-$(1)
 tests/sabotage-$(1)_SOURCES   := $$(tests/unit/$(2)_SOURCES) tests/sim/mutation/sabotage_hunt.c tests/sim/mutation/sabotage_switch.c
@@ -475,6 +481,7 @@ ifneq ($(SABOTAGE),)
 $(eval $(call UNIT_HUNT,background,test_background_work))
 $(eval $(call UNIT_HUNT,stall,test_stalled_host))
 $(eval $(call UNIT_HUNT,long,test_long_requests))
+$(eval $(call UNIT_HUNT,recount,test_quota_count))
 endif
 
 UNIT_TESTS += tests/unit/test_create_ahead

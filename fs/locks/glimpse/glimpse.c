@@ -53,6 +53,7 @@ void glimpses_set_peers(struct glimpses *glimpses, const struct dlm_node *peers,
     if (glimpses == NULL)
         return;
     CHECK(count < DLM_NODES_MAX);
+    glimpses->view_count++;
     for (uint32_t i = 0; i < count; i++) {
         int index = find_peer(glimpses, peers[i]);
         kept |= index >= 0 ? glimpse_peer_bit((unsigned)index) : 0;
@@ -69,6 +70,16 @@ void glimpses_set_peers(struct glimpses *glimpses, const struct dlm_node *peers,
     }
     glimpse_calls_decline(glimpses, gone);
     glimpse_writers_follow_peers(glimpses, gone, glimpses->peer_set & ~kept);
+}
+
+uint64_t glimpses_view_count(const struct glimpses *glimpses)
+{
+    return glimpses != NULL ? glimpses->view_count : 0;
+}
+
+uint32_t glimpses_peer_count(const struct glimpses *glimpses)
+{
+    return glimpses != NULL ? (uint32_t)__builtin_popcountll(glimpses->peer_set) : 0;
 }
 
 void glimpses_send(struct glimpses *glimpses, uint64_t peers, const struct glimpse_frame *frame)

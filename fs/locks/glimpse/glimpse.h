@@ -56,6 +56,9 @@ struct glimpses *glimpses_new(struct volume *volume,
 void glimpses_free(struct glimpses *glimpses);
 // The other members that know these frames. Questions to a node that is gone are declined.
 void glimpses_set_peers(struct glimpses *glimpses, const struct dlm_node *peers, uint32_t count);
+// How often that was called: once for each view of the membership.
+uint64_t glimpses_view_count(const struct glimpses *glimpses);
+uint32_t glimpses_peer_count(const struct glimpses *glimpses);
 // False if the payload of the lock link is no frame of this protocol.
 bool glimpses_receive(struct glimpses *glimpses, struct dlm_node from, const uint8_t *bytes,
                       size_t length);
@@ -102,3 +105,7 @@ ssize_t glimpse_ask(struct glimpses *glimpses, const struct glimpse_question *qu
 // glimpse_ask, but waits for one second at most.
 ssize_t glimpse_ask_all(struct glimpses *glimpses, const struct glimpse_question *question,
                         struct glimpse_answer *answer);
+// The same for one peer. `number` is below glimpses_peer_count, and means the same peer until the
+// next view. With `is_patient` it waits for as long as the peer is a member and reaches the LUN.
+ssize_t glimpse_ask_peer(struct glimpses *glimpses, uint32_t number, bool is_patient,
+                         const struct glimpse_question *question, struct glimpse_answer *answer);

@@ -186,3 +186,15 @@ ssize_t glimpse_ask_all(struct glimpses *glimpses, const struct glimpse_question
         return GLIMPSE_DECLINED;
     return call_peers(glimpses, glimpses->peer_set, 0, question, answer);
 }
+
+ssize_t glimpse_ask_peer(struct glimpses *glimpses, uint32_t number, bool is_patient,
+                         const struct glimpse_question *question, struct glimpse_answer *answer)
+{
+    if (glimpses == NULL || volume_check(glimpses->volume) != 0)
+        return GLIMPSE_DECLINED;
+    uint64_t peers = glimpses->peer_set;
+    for (uint32_t i = 0; i < number; i++)
+        peers &= peers - 1;
+    uint64_t peer = peers & -peers;
+    return call_peers(glimpses, peer, is_patient ? peer : 0, question, answer);
+}

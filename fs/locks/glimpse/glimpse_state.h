@@ -18,6 +18,7 @@ struct glimpses {
     void (*send)(void *context, struct dlm_node to, const uint8_t *bytes, size_t length);
     void *context;
 
+    uint64_t view_count;
     uint64_t peer_set;
     struct dlm_node peers[DLM_NODES_MAX];
     uint64_t stalled_until_ns[DLM_NODES_MAX];

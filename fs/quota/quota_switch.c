@@ -280,9 +280,9 @@ enum {
     PASSES_MAX = 10,     // for writers that keep up with the count
     FROZEN_BLOCKS = 100, // 50 ms on a LUN that serves 2,000 requests a second
     FREEZE_TRIES = 8,
-    WATCHED_COUNTS = 3, // before one under the freeze
+    WATCHED_COUNTS = 5, // before one under the freeze
     NAP_MS = 20,
-    RETRY_PAUSE_MS = 1000, // lets a joining node finish its mount
+    RETRY_PAUSE_MS = 1000, // doubles, so that a node can finish its mount or its recovery
 };
 
 static int pause_ms(const struct quota *quota, unsigned ms)
@@ -352,7 +352,7 @@ static int count_and_turn_on(struct quota *quota)
         int result = count_once(quota, true);
         if (result != -ESTALE)
             return result;
-        result = pause_ms(quota, RETRY_PAUSE_MS);
+        result = pause_ms(quota, i + 1 < WATCHED_COUNTS ? RETRY_PAUSE_MS << i : 0);
         if (result != 0)
             return result;
     }

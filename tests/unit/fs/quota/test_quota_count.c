@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -42,7 +43,7 @@ struct trial {
     void (*meanwhile)(struct trial *t); // called over and over during the count
     struct entry entries[NAMES];
     struct open_file *kept; // open on B, perhaps without a name
-    unsigned call_count;
+    unsigned call_count, depth_max;
     bool is_switching;
     struct quota_status status;
     struct handoff_costs frozen, all;
@@ -410,9 +411,21 @@ static void test_counts_under_the_freeze_beside_an_older_release(void **state)
 static void test_counts_under_the_freeze_if_a_node_declines(void **state)
 {
     (void)state;
-    struct trial *t = trial_new_populated(1, change_owner_on_c);
+    struct trial *t = trial_new_populated(1, NULL);
     glimpses_serve(volume_of(t, C)->glimpses, NULL);
     assert_in_range(finish(t, 0).frozen.reads, NAMES - DIRECTORIES, 2 * NAMES);
+}
+
+static void note_queue_depth(struct trial *t)
+{
+    if (!freeze_is_under_way(volume_of(t, A)->freeze))
+        t->depth_max = MAX(t->depth_max, sim_disk_in_flight(t->w->nodes[A].path));
+}
+
+static void test_leaves_the_lun_to_guests(void **state)
+{
+    (void)state;
+    assert_in_range(finish(trial_new_populated(1, note_queue_depth), 0).depth_max, 1, 2);
 }
 
 static void freeze_on_b(struct trial *t)
@@ -511,6 +524,7 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_counts_again_if_a_record_overflows),
         cmocka_unit_test(test_counts_under_the_freeze_beside_an_older_release),
         cmocka_unit_test(test_counts_under_the_freeze_if_a_node_declines),
+        cmocka_unit_test(test_leaves_the_lun_to_guests),
         cmocka_unit_test(test_outlasts_another_freeze),
         cmocka_unit_test(test_can_be_canceled),
         cmocka_unit_test(test_gives_way_to_an_unmount),

@@ -142,7 +142,7 @@ static void release_locks(struct cluster *cluster, const struct membership_effec
     log_notice(cluster->config.log, "%s (slot %u) is recovered",
                cluster_node_name(cluster, node->node_id), node->slot);
     // No record has the writes of that node, or of its replay (rule 146).
-    if (cluster->config.volume->quota != NULL)
+    if (cluster->config.volume->quota != NULL && !SABOTAGE(watch_outlives_recovery))
         quota_watch_drop_records(cluster->config.volume->quota);
     dlm_service_recovered(cluster->locks, (struct dlm_node){node->node_id, node->incarnation});
 }

@@ -196,7 +196,7 @@ RING3_SIM_SOURCES := tests/sim/cluster/checks/ring3_check.c tests/sim/cluster/ch
                      tests/sim/cluster/ring3_end.c tests/sim/cluster/faults/ring3_drills.c tests/sim/cluster/ring3_heartbeat.c tests/sim/cluster/ring3_history.c \
                      tests/sim/cluster/ring3_life.c tests/sim/cluster/ring3_luns.c tests/sim/cluster/workload/ring3_machine.c tests/sim/cluster/ring3_move.c tests/sim/cluster/ring3_removal.c tests/sim/cluster/workload/ring3_model.c \
                      tests/sim/cluster/workload/ring3_acl.c tests/sim/cluster/workload/ring3_attributes.c tests/sim/cluster/workload/ring3_lane.c \
-                     tests/sim/cluster/workload/ring3_looks.c tests/sim/cluster/workload/ring3_projects.c tests/sim/cluster/workload/ring3_protection.c tests/sim/cluster/workload/ring3_quota.c tests/sim/cluster/workload/ring3_set_id.c tests/sim/cluster/workload/ring3_space.c \
+                     tests/sim/cluster/workload/ring3_looks.c tests/sim/cluster/workload/ring3_projects.c tests/sim/cluster/workload/ring3_protection.c tests/sim/cluster/workload/ring3_quota.c tests/sim/cluster/workload/ring3_recount.c tests/sim/cluster/workload/ring3_set_id.c tests/sim/cluster/workload/ring3_space.c \
                      tests/sim/cluster/workload/ring3_special.c tests/sim/cluster/workload/ring3_disk.c tests/sim/cluster/workload/ring3_guest.c tests/sim/cluster/ring3_rejoin.c hypervisor/link/moving/hand_over_rule.c \
                      $(wildcard tests/sim/cluster/tolerant/*.c) hypervisor/engine/native/devices/output_gate.c \
                      tests/sim/cluster/workload/ring3_lost_input.c tests/sim/cluster/workload/ring3_times.c tests/sim/cluster/workload/ring3_xattrs.c tests/sim/node/ring2_tree.c \

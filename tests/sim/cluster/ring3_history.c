@@ -403,6 +403,7 @@ static void run_parts(struct ring3 *ring3)
         coroutine_start(ring3->scheduler, "client", ring3_client_work, ring3->clients[i]);
     ring3_freezes_start(ring3);
     ring3_quota_start(ring3);
+    ring3_recounts_start(ring3);
     ring3_grow_start(ring3);
     ring3_moves_work(ring3);
     ring3_faults_start(ring3);

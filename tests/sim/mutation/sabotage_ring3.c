@@ -58,6 +58,12 @@ static bool run_dawdling(uint64_t seed, void **context, char failure[HUNT_FAILUR
     return run(32 * seed + 13, context, failure);
 }
 
+// Histories in which nodes count for quotas (tests/sim/cluster/workload/ring3_recount.c).
+static bool run_counting(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    return run(6 * seed + 1, context, failure);
+}
+
 static bool run_removing(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
     struct ring3_options options = {.seed = seed,
@@ -224,7 +230,13 @@ int main(int argc, char **argv)
                                            .seconds_max = 600,
                                            .run = run_open_files,
                                            .sentence = "the descriptor"};
+    static const char *const watches[] = {"watch_outlives_recovery", NULL};
+    static const struct hunt counting = {.subject = "whole nodes: counts for quotas",
+                                         .prefixes = watches,
+                                         .seconds_max = 600,
+                                         .run = run_counting};
     int status = hunt_main(&hunt, argc, argv);
+    status |= hunt_main(&counting, argc, argv);
     status |= hunt_main(&open_files, argc, argv);
     status |= hunt_main(&outages, argc, argv);
     status |= hunt_main(&drills, argc, argv);

@@ -42,6 +42,9 @@ void ring3_quota_start(struct ring3 *ring3);
 void ring3_quota_verify(struct ring3 *ring3, struct ring3_life *life);
 void ring3_quota_free(struct ring3 *ring3);
 
+// ring3_recount.c
+void ring3_recounts_start(struct ring3 *ring3);
+
 // ring3_check_quota.c
 void ring3_check_quota_known(struct ring3_quota *quota, struct ring3_quota_file *file,
                              uint64_t blocks, unsigned deaths);

@@ -555,9 +555,10 @@ struct quota_count *quota_count_new(struct volume *volume, quota_count_progress 
 
 void quota_count_free(struct quota_count *count)
 {
-    struct quota_counted *counted, *next;
-    HASH_ITER (by_key, count->owners, counted, next) {
-        HASH_DELETE(by_key, count->owners, counted);
+    struct quota_counted *counted = count->owners, *next;
+    HASH_CLEAR(by_key, count->owners);
+    for (; counted != NULL; counted = next) {
+        next = counted->by_key.next;
         free(counted);
     }
     while (count->outdated != NULL) {

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
+#include "fs/locks/glimpse/glimpse.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
@@ -206,6 +207,9 @@ void ring3_quota_verify(struct ring3 *ring3, struct ring3_life *life)
     uint64_t sum = 0;
     if (ring3->quota == NULL || !ring3_life_begin(life))
         return;
+    // The last report of a stall counts for 2 s, and a look may be refused meanwhile (rule 140).
+    for (unsigned i = 0; i < 20 && glimpses_is_any_stalled(life->volume->glimpses); i++)
+        rest(ring3, 100 * RING3_MS);
     int result = quota_get(life->volume->quota, owner, &row);
     for (unsigned i = 0; i < RING3_QUOTA_FILES && result == 0; i++) {
         struct attributes found = {0};

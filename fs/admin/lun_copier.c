@@ -241,13 +241,13 @@ static void wait_until_told(struct lun_copier *copier)
         environment_sleep(volume->environment, look_again_ns);
 }
 
-// Whoever leaves the volume is not waited for: the LUN is looked at once more after it.
+// Also on a node that leaves: it gives LOCK_FREEZE up before its slot shows that it has gone.
 void lun_copier_settle(struct lun_copier *copier)
 {
     struct volume *volume = copier->volume;
     if (SABOTAGE(lun_copy_unsettled))
         return;
-    if (volume->move.end_block == 0 || copier->is_stopped) {
+    if (volume->move.end_block == 0) {
         lun_copier_wait(copier);
         return;
     }

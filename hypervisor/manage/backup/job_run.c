@@ -622,8 +622,9 @@ bool backup_job_prune(const char *name, const struct backup_run_options *options
     CLEANUP_CLOSE int lock = lock_job(&job, why);
     if (lock < 0)
         return lock == -EAGAIN && refuse_running(&job, why);
-    bool is_done = backup_job_load(&job, name, why) && open_and_survey(&run, why) &&
-                   (!job.settings.has_library || library_add_stand_ins(&job.settings, &run.all, why));
+    bool is_done =
+        backup_job_load(&job, name, why) && open_and_survey(&run, why) &&
+        (!job.settings.has_library || library_add_stand_ins(&job.settings, &run.all, why));
     selection_settle(&job.settings.vms, &run.all);
     selection_settle(&job.state.vms, &run.all);
     is_done = is_done && prune_all(&run, SWEEP_ALWAYS, why);

@@ -36,6 +36,7 @@ static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {
 static const struct volume_upcalls upcalls = {
     .lock_table_fail = lock_table_fail,
     .glimpses_fail = glimpses_fail,
+    .glimpses_is_written_only_elsewhere = glimpses_is_written_only_elsewhere,
     .cache_grow = cache_grow,
     .allocator_grow = allocator_grow,
     .volume_luns_look = volume_luns_look,

@@ -183,11 +183,21 @@ static uint64_t idle_ns(const struct lock_contention *entry)
     return smaller(IDLE_COSTS * cost_ns(entry), idle_ns_max);
 }
 
+// A program that reads or copies a file that another node writes, such as a running disk, is less
+// urgent than that writer.
+static bool is_less_urgent(const struct lock_contention *entry)
+{
+    const struct volume *volume = entry->lock->table->volume;
+    return entry->is_background ||
+           (entry->name.type == LOCK_INODE && volume->glimpses != NULL &&
+            volume->upcalls->glimpses_is_written_only_elsewhere(volume->glimpses, entry->name.id));
+}
+
 // A long wait means that many nodes queue for the lock, and shorter holds shorten their round.
 static uint64_t hold_end_ns(const struct lock_contention *entry)
 {
     uint64_t hold_ns = smaller(HOLD_COSTS * cost_ns(entry),
-                               entry->is_background ? background_hold_ns_max : hold_ns_max);
+                               is_less_urgent(entry) ? background_hold_ns_max : hold_ns_max);
     if (waited_ns(entry) > long_wait_ns)
         hold_ns = hold_ns * long_wait_ns / waited_ns(entry);
     return SABOTAGE(handoff_hold_endless) ? UINT64_MAX : entry->granted_ns + hold_ns;

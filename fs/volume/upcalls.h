@@ -56,4 +56,7 @@ struct volume_upcalls {
 
     // From the quota switch: the superblock's feature bits have changed.
     void (*volume_spread_update)(struct volume *volume);
+
+    // From locks: whose hold must be short.
+    bool (*glimpses_is_written_only_elsewhere)(const struct glimpses *glimpses, uint64_t inode);
 };

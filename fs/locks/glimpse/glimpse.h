@@ -89,6 +89,7 @@ void glimpses_announce(struct glimpses *glimpses, uint64_t inode, uint64_t modif
 
 bool glimpses_is_written_here(const struct glimpses *glimpses, uint64_t inode);
 bool glimpses_is_written_elsewhere(const struct glimpses *glimpses, uint64_t inode);
+bool glimpses_is_written_only_elsewhere(const struct glimpses *glimpses, uint64_t inode);
 // The latest time that a node has announced, for as long as any writes the file; else 0.
 uint64_t glimpses_modified_ns(const struct glimpses *glimpses, uint64_t inode);
 

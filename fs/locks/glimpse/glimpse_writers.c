@@ -167,6 +167,12 @@ bool glimpses_is_written_elsewhere(const struct glimpses *glimpses, uint64_t ino
     return glimpse_writers_of(glimpses, inode) != 0;
 }
 
+bool glimpses_is_written_only_elsewhere(const struct glimpses *glimpses, uint64_t inode)
+{
+    return glimpses_is_written_elsewhere(glimpses, inode) &&
+           !glimpses_is_written_here(glimpses, inode);
+}
+
 uint64_t glimpses_modified_ns(const struct glimpses *glimpses, uint64_t inode)
 {
     const struct written_file *file = find(glimpses, inode);

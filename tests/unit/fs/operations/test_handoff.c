@@ -9,6 +9,7 @@
 #include <cmocka.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/check.h"
@@ -421,6 +422,56 @@ static void test_two_idle_writers_leave_the_lock_alone(void **state)
     assert_int_equal(trial.found, 0);
 }
 
+enum { SPARSE_EXTENTS = 1000, SPARSE_STRIDE = 4 * BLOCK_BYTES };
+
+// As cp(1) copies a sparse file: one small request for each extent.
+static void copy_by_extents(void *argument)
+{
+    struct trial *trial = argument;
+    struct volume *volume = trial->w->nodes[B].volume;
+    struct open_file *from = handoff_open(trial->w, B, 0, O_RDONLY);
+    struct open_file *to = handoff_create(trial->w, B, 1);
+    for (uint64_t at = 0; at < (uint64_t)SPARSE_EXTENTS * SPARSE_STRIDE; at += SPARSE_STRIDE) {
+        CHECK(operation_clone_range(volume, from, at, to, at, BLOCK_BYTES) == BLOCK_BYTES);
+        handoff_sleep(trial->w, latency_ns);
+    }
+    handoff_close(trial->w, B, from);
+    handoff_close(trial->w, B, to);
+    trial->running_count--;
+}
+
+// Finds the longest write, in milliseconds.
+static void write_beside_a_copy(struct trial *trial)
+{
+    struct handoff_world *w = trial->w;
+    struct open_file *disk = handoff_create(w, A, 0);
+    void *data = block_buffer_new(BLOCK_BYTES);
+    for (uint64_t i = SPARSE_EXTENTS; i-- > 0;)
+        CHECK(operation_write(w->nodes[A].volume, disk, i * SPARSE_STRIDE, data, BLOCK_BYTES) ==
+              BLOCK_BYTES);
+    free(data);
+    CHECK(operation_sync_volume(w->nodes[A].volume) == 0);
+    handoff_sleep(w, 2000 * HANDOFF_MS);
+    trial->running_count = 1;
+    coroutine_start(w->world.scheduler, "copy", copy_by_extents, trial);
+    while (trial->running_count > 0) {
+        struct handoff_costs before = handoff_costs_now(w);
+        write_block(w, A, disk);
+        trial->found = MAX(trial->found, handoff_costs_since(w, before).ns / HANDOFF_MS);
+        handoff_sleep(w, latency_ns);
+    }
+    handoff_close(w, A, disk);
+}
+
+static void test_a_copy_does_not_keep_the_lock_from_the_writer(void **state)
+{
+    (void)state;
+    struct trial trial = {.measured = write_beside_a_copy};
+    run(&trial);
+    print_message("the longest write took %llu ms\n", (unsigned long long)trial.found);
+    assert_in_range(trial.found, 1, 50);
+}
+
 static void test_nobody_starves(void **state)
 {
     (void)state;
@@ -447,6 +498,7 @@ int main(void)
         cmocka_unit_test(test_a_disk_needs_no_other_node_after_a_read),
         cmocka_unit_test(test_a_steady_reader_shares_the_lock_with_a_writer),
         cmocka_unit_test(test_two_idle_writers_leave_the_lock_alone),
+        cmocka_unit_test(test_a_copy_does_not_keep_the_lock_from_the_writer),
         cmocka_unit_test(test_nobody_starves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -28,6 +28,7 @@
 #include "fs/quota/quota_watch.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
+#include "fs/volume/volume_look.h"
 #include "journal/journal.h"
 
 // --- the blocks ----------------------------------------------------------------------------------
@@ -257,6 +258,21 @@ static int turn_locked(struct quota *quota, struct counting *counting)
     return result;
 }
 
+// With LOCK_SUPERBLOCK. Another node may just have added slots or groups, and this node's reread in
+// the background may be waiting for the same lock.
+static int adopt_superblock(struct volume *volume)
+{
+    struct format_superblock_finding found;
+    uint64_t since_ns = environment_boot_ns(volume->environment);
+    int result = superblock_find_all(volume, &found);
+    if (result != 0)
+        return result;
+    if (!superblock_is_ours(volume, &found.places[found.chosen]))
+        return -ERROR_BLOCK_FORMAT_ID;
+    volume_adopt_proved(volume, &found.places[found.chosen].geometry, since_ns);
+    return 0;
+}
+
 // Without `counting` it turns them off.
 static int turn(struct quota *quota, struct counting *counting)
 {
@@ -265,7 +281,9 @@ static int turn(struct quota *quota, struct counting *counting)
         quota_lock(quota->volume, lock_name_superblock(), LOCK_EXCLUSIVE, &result);
     if (result != 0)
         return result;
-    result = check_cancelled(quota);
+    result = adopt_superblock(quota->volume);
+    if (result == 0)
+        result = check_cancelled(quota);
     if (result == 0)
         result = turn_locked(quota, counting);
     quota_unlock(lock, LOCK_EXCLUSIVE);

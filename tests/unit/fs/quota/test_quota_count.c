@@ -16,8 +16,11 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/admin/volume_slots.h"
+#include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/glimpse/glimpse.h"
+#include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
 #include "fs/quota/quota_count.h"
@@ -456,6 +459,31 @@ static void test_can_be_canceled(void **state)
     assert_int_equal(measured.frozen.ns, 0);
 }
 
+static void add_slot_on_b(void *argument)
+{
+    TEXT(why, 200);
+    CHECK(volume_add_slots(volume_of(argument, B), HANDOFF_NODES + 1, &why) == 0);
+}
+
+// The count asks for LOCK_SUPERBLOCK before A loses it to B, and so gets it before A's own reread.
+static void change_superblock_first(struct trial *t)
+{
+    if (t->call_count > 0)
+        return;
+    struct cluster_lock *lock = cluster_lock_get(volume_of(t, A)->locks, lock_name_superblock());
+    CHECK(cluster_lock_acquire(lock, LOCK_SHARED, 0) == 0);
+    coroutine_start(t->w->world.scheduler, "add a slot", add_slot_on_b, t);
+    handoff_sleep(t->w, 2000 * HANDOFF_MS);
+    cluster_lock_release(lock, LOCK_SHARED);
+    cluster_lock_put(lock);
+}
+
+static void test_includes_a_slot_that_was_just_added(void **state)
+{
+    (void)state;
+    finish(trial_new_populated(1, change_superblock_first), 0);
+}
+
 static void stop_during_count(void *argument)
 {
     struct trial *t = argument;
@@ -527,6 +555,7 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_leaves_the_lun_to_guests),
         cmocka_unit_test(test_outlasts_another_freeze),
         cmocka_unit_test(test_can_be_canceled),
+        cmocka_unit_test(test_includes_a_slot_that_was_just_added),
         cmocka_unit_test(test_gives_way_to_an_unmount),
         cmocka_unit_test(test_refuses_a_cycle_of_deleted_directories),
     };

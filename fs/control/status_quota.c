@@ -228,7 +228,7 @@ int status_quota_state(struct volume *volume, struct json_object *arguments,
     json_add_text(result, "phase", phases[status.phase]);
     json_add_number(result, "counted", status.counted);
     if (status.ended != 0 && status.ended != -ENODATA)
-        json_add_text(result, "ended", error_text(status.ended));
+        json_add_text(result, "ended", quota_switch_error_text(status.ended));
     return 0;
 }
 

@@ -75,6 +75,8 @@ bool quota_is_on(struct quota *quota);
 // at the end. Begins, and goes on by itself: quota_get_status says when it is over. 0; -EALREADY:
 // they are; -EBUSY: a switch or a freeze is under way here; -EROFS.
 int quota_switch(struct quota *quota, bool on);
+// Why a switch has failed, from `ended` of its status.
+const char *quota_switch_error_text(int ended);
 // Makes a count that has not frozen the volume end with -ECANCELED. False if no switch is under
 // way. Does not wait.
 bool quota_cancel_switch(struct quota *quota);

@@ -340,6 +340,14 @@ static int take_invalid(struct quota_count *count, struct block *block, int erro
 
 // --- readers -------------------------------------------------------------------------------------
 
+// The daemon is exempt from the OOM killer, which would end VMs in its place (rule 35).
+static bool is_too_large(const struct quota_count *count)
+{
+    uint64_t bytes_max = count->volume->options.cache_bytes;
+    return (uint64_t)count->blocks.count * QUOTA_COUNT_BLOCK_BYTES >
+           (bytes_max != 0 ? bytes_max : CACHE_BYTES_DEFAULT);
+}
+
 // Unless `is_read`, or if `bytes` are invalid, the block is read alone. Only that read's errors
 // count, because a span also covers blocks that do not matter here.
 static int visit(struct quota_count *count, struct block *block, void *bytes, bool is_read)
@@ -357,6 +365,8 @@ static int visit(struct quota_count *count, struct block *block, void *bytes, bo
         result = scan(count, block, bytes, &reason);
     if (error_is_check(result))
         result = take_invalid(count, block, result, reason);
+    if (result == 0 && is_too_large(count))
+        result = -E2BIG;
     if (block->is_container)
         coroutine_pause(count->volume->scheduler);
     else

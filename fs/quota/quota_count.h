@@ -6,7 +6,7 @@
 //
 // The sums are exact after quota_count_finish, if every block that was written since the first read
 // began has been noted. On a volume that is frozen throughout, quota_count_finish alone does it
-// all. It needs about 200 bytes of memory for each inode. Metadata thread only, in a coroutine.
+// all. Metadata thread only, in a coroutine.
 #pragma once
 
 #include <stdint.h>
@@ -24,6 +24,8 @@ struct quota_counted {
 };
 
 enum { QUOTA_COUNT_READERS_MAX = 16 };
+// The memory that an inode or a tree node takes. A count may use as much as the mount's cache.
+enum { QUOTA_COUNT_BLOCK_BYTES = 200 };
 
 // Called after each block, with the number of inodes so far. An error ends the count.
 typedef int quota_count_progress(void *context, uint64_t inode_count);
@@ -38,7 +40,8 @@ void quota_count_free(struct quota_count *count);
 void quota_count_note_written(struct quota_count *count, uint64_t address);
 
 // Reads what is new or noted, and what that leads to, with `reader_count` requests in flight. An
-// invalid block is no error yet. 0, an error of the device, or that of `progress`. Waits.
+// invalid block is no error yet. 0; -E2BIG: it needs too much memory; an error of the device, or
+// that of `progress`. Waits.
 int quota_count_read(struct quota_count *count, unsigned reader_count);
 // While the volume is frozen (freeze_hold). As quota_count_read, but also reports and returns
 // damage. -ESTALE: outdated blocks have misled this count, and a new one is needed. -EAGAIN: it

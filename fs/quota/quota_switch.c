@@ -383,6 +383,13 @@ static int count_and_turn_on(struct quota *quota)
 
 // --- the switch ----------------------------------------------------------------------------------
 
+const char *quota_switch_error_text(int ended)
+{
+    return ended == -E2BIG ? "counting the files needs more memory than this mount's cache size: "
+                             "mount with a larger cache= (250 MiB for each million files)"
+                           : error_text(ended);
+}
+
 static void tell(struct quota *quota, int result)
 {
     struct volume *volume = quota->volume;
@@ -392,7 +399,7 @@ static void tell(struct quota *quota, int result)
     else
         log_line(volume->log, LOG_LEVEL_WARNING, error_is_check(result) ? -result : 0,
                  "%s: quotas were not turned %s: %s", volume->device->name, what,
-                 error_text(result));
+                 quota_switch_error_text(result));
 }
 
 static void run(void *argument)

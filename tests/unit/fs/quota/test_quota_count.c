@@ -296,6 +296,7 @@ static struct trial count_beside_a_writer(bool has_many_files)
 {
     struct trial *t = trial_new(1);
     t->meanwhile = create_one_more;
+    volume_of(t, A)->options.cache_bytes = (uint64_t)2 * MANY_FILES * QUOTA_COUNT_BLOCK_BYTES;
     if (has_many_files)
         ring2_run(&t->w->world, create_many, t);
     struct trial measured = finish(t, 0);
@@ -459,6 +460,16 @@ static void test_can_be_canceled(void **state)
     assert_int_equal(measured.frozen.ns, 0);
 }
 
+static void test_refuses_more_files_than_its_memory_holds(void **state)
+{
+    (void)state;
+    struct trial *t = trial_new_populated(1, NULL);
+    volume_of(t, A)->options.cache_bytes = (uint64_t)NAMES / 2 * QUOTA_COUNT_BLOCK_BYTES;
+    struct trial measured = finish(t, -E2BIG);
+    assert_in_range(measured.status.counted, 1, NAMES / 2);
+    assert_int_equal(measured.frozen.ns, 0);
+}
+
 static void add_slot_on_b(void *argument)
 {
     TEXT(why, 200);
@@ -555,6 +566,7 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_leaves_the_lun_to_guests),
         cmocka_unit_test(test_outlasts_another_freeze),
         cmocka_unit_test(test_can_be_canceled),
+        cmocka_unit_test(test_refuses_more_files_than_its_memory_holds),
         cmocka_unit_test(test_includes_a_slot_that_was_just_added),
         cmocka_unit_test(test_gives_way_to_an_unmount),
         cmocka_unit_test(test_refuses_a_cycle_of_deleted_directories),

@@ -394,7 +394,7 @@ static void tell(struct quota *quota, int result)
 {
     struct volume *volume = quota->volume;
     const char *what = quota->phase == QUOTA_TURNS_ON ? "on" : "off";
-    if (result == 0)
+    if (result == 0 || result == -EALREADY) // another node was faster
         log_notice(volume->log, "%s: quotas are %s", volume->device->name, what);
     else
         log_line(volume->log, LOG_LEVEL_WARNING, error_is_check(result) ? -result : 0,

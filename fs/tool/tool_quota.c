@@ -346,6 +346,12 @@ static struct json_object *switch_result(const char *phase, bool is_changed, uin
     return result;
 }
 
+static int report_unchanged(const struct asking *asking, const char *phase)
+{
+    return tool_report(asking->call, switch_result(phase, false, 0), "quotas on %s are already %s",
+                       asking->target.name, phase);
+}
+
 static int turn(const struct asking *asking, bool on)
 {
     const char *wanted = on ? "on" : "off";
@@ -354,8 +360,7 @@ static int turn(const struct asking *asking, bool on)
     int error = ask(asking, "quota-switch", arguments, &answer);
     json_object_put(answer);
     if (error == -EALREADY)
-        return tool_report(asking->call, switch_result(wanted, false, 0),
-                           "quotas on %s are already %s", asking->target.name, wanted);
+        return report_unchanged(asking, wanted);
     answer = error == 0 ? wait_for_end(asking) : NULL;
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
@@ -364,6 +369,8 @@ static int turn(const struct asking *asking, bool on)
     if (!is_done)
         tool_fail(0, "quotas on %s could not be turned %s: %s", asking->target.name, wanted,
                   json_text_or(answer, "ended", "it was interrupted; try again"));
+    else if (json_text_or(answer, "ended", NULL) != NULL) // another node was faster
+        report_unchanged(asking, wanted);
     else if (on)
         tool_report(asking->call, switch_result(wanted, true, counted),
                     "quotas on %s are on: %llu file%s counted", asking->target.name, counted,

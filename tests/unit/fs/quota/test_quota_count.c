@@ -254,7 +254,8 @@ static struct trial finish(struct trial *t, int expected)
     struct trial measured = *t;
     free(t);
     assert_int_equal(measured.status.ended, expected);
-    assert_int_equal(measured.status.phase, expected == 0 ? QUOTA_ON : QUOTA_OFF);
+    assert_int_equal(measured.status.phase,
+                     expected == 0 || expected == -EALREADY ? QUOTA_ON : QUOTA_OFF);
     assert_true(is_sound);
     return measured;
 }
@@ -470,6 +471,29 @@ static void test_refuses_more_files_than_its_memory_holds(void **state)
     assert_int_equal(measured.frozen.ns, 0);
 }
 
+static unsigned warning_count;
+
+static void count_warnings(struct log *log, enum log_level level, int code, const char *line)
+{
+    (void)log, (void)code, (void)line;
+    warning_count += level <= LOG_LEVEL_WARNING;
+}
+
+static void turn_on_at_b(struct trial *t)
+{
+    if (t->call_count == 0)
+        CHECK(quota_switch(volume_of(t, B)->quota, true) == 0);
+}
+
+static void test_does_not_warn_if_another_node_was_faster(void **state)
+{
+    (void)state;
+    struct trial *t = trial_new_populated(1, turn_on_at_b);
+    *volume_of(t, A)->log = (struct log){LOG_LEVEL_WARNING, count_warnings};
+    finish(t, -EALREADY);
+    assert_int_equal(warning_count, 0);
+}
+
 static void add_slot_on_b(void *argument)
 {
     TEXT(why, 200);
@@ -567,6 +591,7 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_outlasts_another_freeze),
         cmocka_unit_test(test_can_be_canceled),
         cmocka_unit_test(test_refuses_more_files_than_its_memory_holds),
+        cmocka_unit_test(test_does_not_warn_if_another_node_was_faster),
         cmocka_unit_test(test_includes_a_slot_that_was_just_added),
         cmocka_unit_test(test_gives_way_to_an_unmount),
         cmocka_unit_test(test_refuses_a_cycle_of_deleted_directories),

@@ -291,7 +291,7 @@ static int take_run_lock(const struct invocation *invocation)
 // --- becoming a daemon -----------------------------------------------------------------------
 
 // The daemon serves memory reclaim: nothing of it may be paged out, killed for memory, or wait for
-// I/O through itself. All of it is inherited by worker, guard and their threads (rule P35).
+// I/O through itself. All of it is inherited by worker, guard and their threads (rule 35).
 // A container may not allow either, and that is for whoever made it to know: one line.
 static void prepare_for_reclaim(struct log *log)
 {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Aligned buffers for data on its way through the core, kept for the next user: a buffer is not
-// allocated anew for each request while memory is short (rule P35). Any thread.
+// allocated anew for each request while memory is short (rule 35). Any thread.
 #pragma once
 
 #include <stddef.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The daemon's log: lines go into a ring and a thread of its own writes them to standard error or
-// to the system's log, so that neither the core nor a lane ever waits for a log (rule P35). A full
+// to the system's log, so that neither the core nor a lane ever waits for a log (rule 35). A full
 // ring drops lines and counts them. Each line carries its stable code (LUNFS-nnnn) if it has one.
 // Lines for a descriptor begin with the time and the host name; the system's log adds its own.
 #pragma once

@@ -180,6 +180,9 @@ static void look_at_running_disk(void *argument)
     for (unsigned step = 0; step < STEPS; step++) {
         if (below(story, 8) == 0) {
             set_label(story, THIRD, ++label);
+            attributes_on(story, LOOKER, story->disk);
+            expect(story, has_lock(story, LOOKER, story->disk),
+                   "a node that lacked the lock has answered a look");
             look_in_one_way(story, label);
         }
         write_block(story, WRITER, file, below(story, 1000));

@@ -122,7 +122,8 @@ void lock_contention_note_request(struct cluster_lock *lock)
         entry->was_judged = false;
     }
     entry->has_returned = is_recent(entry);
-    if (!entry->was_judged && is_back_at_once(entry))
+    // Many short uses of a group say nothing about the next one, which may be a guest's long flush.
+    if ((!entry->was_judged || entry->name.type == LOCK_AG) && is_back_at_once(entry))
         entry->skip_count = entry->skip_count_last = 0;
     entry->asked_ns = now_ns(lock);
 }

@@ -472,6 +472,55 @@ static void test_a_copy_does_not_keep_the_lock_from_the_writer(void **state)
     assert_in_range(trial.found, 1, 50);
 }
 
+// --- a group that a deletion on another node needs too -------------------------------------------
+
+static void use_group(struct trial *trial, unsigned node)
+{
+    struct cluster_lock *lock =
+        cluster_lock_get(trial->w->nodes[node].volume->locks, lock_name_ag(0));
+    CHECK(cluster_lock_acquire(lock, LOCK_EXCLUSIVE, 0) == 0);
+    handoff_sleep(trial->w, latency_ns / 2);
+    cluster_lock_release(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+}
+
+static void use_group_in_background(void *argument)
+{
+    struct trial *trial = argument;
+    coroutine_enter_background(trial->w->world.scheduler);
+    while (trial->running_count > 1)
+        use_group(trial, B);
+    trial->running_count--;
+}
+
+// Counts the messages of 32 uses in a row, after many single ones.
+static void use_group_in_a_burst(struct trial *trial)
+{
+    trial->running_count = 2;
+    coroutine_start(trial->w->world.scheduler, "deletion", use_group_in_background, trial);
+    for (unsigned i = 0; i < 45; i++) {
+        handoff_sleep(trial->w, 100 * HANDOFF_MS);
+        use_group(trial, A);
+    }
+    struct handoff_costs before = handoff_costs_now(trial->w);
+    for (unsigned i = 0; i < 32; i++)
+        use_group(trial, A);
+    trial->found = handoff_costs_since(trial->w, before).messages;
+    trial->running_count--;
+    while (trial->running_count > 0)
+        handoff_sleep(trial->w, latency_ns);
+}
+
+static void test_a_group_stays_for_a_burst_after_single_uses(void **state)
+{
+    (void)state;
+    struct trial trial = {.measured = use_group_in_a_burst};
+    run(&trial);
+    assert_in_range(trial.found, 1, 60);
+}
+
+// --- races ---------------------------------------------------------------------------------------
+
 static void test_nobody_starves(void **state)
 {
     (void)state;
@@ -499,6 +548,7 @@ int main(void)
         cmocka_unit_test(test_a_steady_reader_shares_the_lock_with_a_writer),
         cmocka_unit_test(test_two_idle_writers_leave_the_lock_alone),
         cmocka_unit_test(test_a_copy_does_not_keep_the_lock_from_the_writer),
+        cmocka_unit_test(test_a_group_stays_for_a_burst_after_single_uses),
         cmocka_unit_test(test_nobody_starves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

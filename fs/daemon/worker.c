@@ -731,7 +731,7 @@ static void end_exports(struct worker *worker)
     worker->status.exports = NULL;
     if (worker->exports == NULL)
         return;
-    if (worker->mount.is_restarting)
+    if (worker->volume->is_restarting)
         exports_keep_all(worker->exports, worker->context->supervision->depot_entrance);
     exports_stop(worker->exports);
     exports_free(worker->exports);

@@ -126,7 +126,7 @@ static void restart(void *argument)
         // Most of the work is done while requests are still served.
         if (volume_check_gate(mount->volume) == 0)
             operation_sync_volume(mount->volume);
-        mount->is_restarting = true;
+        mount->volume->is_restarting = true;
         fuse_server_hand_over(mount->server);
     }
     mount->is_checking = false;
@@ -283,6 +283,6 @@ void worker_mount_note_leave(const struct worker_mount *mount)
 {
     if (volume_check(mount->volume) == 0)
         log_event_only(mount->volume->log, LOG_LEVEL_NOTICE, "node.leave", "%s %s",
-                       mount->is_restarting ? "restarting the daemon of" : "unmounted",
+                       mount->volume->is_restarting ? "restarting the daemon of" : "unmounted",
                        mount->context->directory);
 }

@@ -56,7 +56,7 @@ static uint64_t group_wait_ns(const struct volume *volume)
 
 struct final_steps final_steps_begin(const struct volume *volume, uint64_t step_count)
 {
-    return (struct final_steps){step_count + FINAL_STEPS_MAX,
+    return (struct final_steps){step_count + (volume->is_restarting ? 1 : FINAL_STEPS_MAX),
                                 group_wait_ns(volume) + FINAL_WAIT_NS};
 }
 

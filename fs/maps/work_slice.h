@@ -32,8 +32,8 @@ int work_slice_step(struct work_slice *slice, struct volume *volume, bool has_ad
 // `locks` for work that holds no lock set. It is only to be looked at.
 struct lock_set work_slice_freeze_lock(struct volume *volume);
 
-// What is left for background work once the mount ends. Guests may be waiting for the next worker,
-// and a step that has to fetch a group from a busy node costs that node's write-back.
+// What is left for background work once the mount ends. A step that has to fetch a group from a
+// busy node costs that node's write-back. At a restart the next worker continues, and guests wait.
 struct final_steps {
     uint64_t end_count;   // of the caller's steps
     uint64_t end_wait_ns; // of this node's waits for groups

@@ -94,6 +94,7 @@ struct volume {
     char older_member[NODE_NAME_BYTES]; // of that view
     uint32_t lun_epoch;                 // geometry.lun_epoch that they are of
     bool had_last_lun;          // the last one held something until lately: lanes may read from it
+    bool is_restarting;         // guests wait for the next worker from when the mount ends
     bool may_borrow;            // fs/admin/volume_features.h
     bool may_share_maps;        // likewise
     uint64_t lost_lun_id;       // one that was to take another's place and lacks something

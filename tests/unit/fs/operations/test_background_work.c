@@ -31,6 +31,7 @@ enum { SLACK_BLOCKS = 64 }; // inodes, and the nodes of the groups' trees
 #define SECOND_NS (1000 * HANDOFF_MS)
 
 struct trial {
+    bool is_restart;
     struct handoff_world *w;
     unsigned node;               // that disturbs the work
     uint64_t empty_free_count;   // of the volume
@@ -309,6 +310,7 @@ static void leave_in_a_deletion(void *argument)
     handoff_unlink(t->w, A, DISK);
     await_reads(t, 20);
     uint64_t before = request_count(t);
+    volume_of(t, A)->is_restarting = t->is_restart;
     inode_table_stop(volume_of(t, A)->inodes);
     t->requests = request_count(t) - before;
     handoff_sleep(t->w, 70 * SECOND_NS);
@@ -324,6 +326,17 @@ static void test_another_node_ends_the_deletion_of_one_that_left(void **state)
     end(&t);
     assert_in_range(t.requests, 0, 40);
     assert_in_range(t.midway, EXTENTS / 2, 2 * EXTENTS);
+}
+
+static void test_a_restart_leaves_more_of_a_deletion_than_an_unmount(void **state)
+{
+    (void)state;
+    struct trial unmount = {0}, restart = {.is_restart = true};
+    begin(&unmount, leave_in_a_deletion);
+    end(&unmount);
+    begin(&restart, leave_in_a_deletion);
+    end(&restart);
+    assert_true(restart.midway > unmount.midway);
 }
 
 // --- past blocks ---------------------------------------------------------------------------------
@@ -497,6 +510,7 @@ static int run_unit_tests(void)
         cmocka_unit_test(test_writer_waits_only_for_the_space_that_it_needs),
         cmocka_unit_test(test_large_deletions_do_not_hold_up_a_small_one),
         cmocka_unit_test(test_another_node_ends_the_deletion_of_one_that_left),
+        cmocka_unit_test(test_a_restart_leaves_more_of_a_deletion_than_an_unmount),
         cmocka_unit_test(test_discarded_blocks_come_back),
         cmocka_unit_test(test_discarded_blocks_come_back_after_a_power_cut),
         cmocka_unit_test(test_what_is_still_to_be_freed_is_counted_without_locks),

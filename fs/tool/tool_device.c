@@ -228,7 +228,7 @@ static bool is_named(const struct tool_target *target, const struct tool_lun *lu
 static bool take_back(const struct tool_target *target, struct tool_lun *lun)
 {
     const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
-    struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
+    struct json_object *answer = tool_target_follow(target, "device-cancel", NULL);
     json_object_put(answer);
     for (int i = 0; answer != NULL && i < RELEASE_LOOKS_MAX; i++) {
         if (!is_named(target, lun) && !is_held(lun->path)) {
@@ -286,7 +286,7 @@ static int cancel(const struct tool_target *target)
 {
     if (!target->is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE, "%s is not mounted on this node", target->name);
-    struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
+    struct json_object *answer = tool_target_follow(target, "device-cancel", NULL);
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
     json_object_put(answer);

@@ -74,7 +74,7 @@ static struct json_object *watch(const struct tool_target *target, struct stop_r
         json_object_put(state);
         nanosleep(&pause, NULL);
         if (stop_request_has_come(stop))
-            json_object_put(tool_target_ask(target, "device-cancel", NULL));
+            json_object_put(tool_target_follow(target, "device-cancel", NULL));
         state = tool_target_follow(target, "device-list", NULL);
     }
     progress_clear(&progress);
@@ -121,7 +121,7 @@ static bool take_back(const struct tool_target *target, struct json_object *stat
     struct json_object *device = find_lun(state, onto, &lun.label);
     if (device == NULL || !json_flag(device, "joins") || json_flag(state, "adding"))
         return true;
-    struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
+    struct json_object *answer = tool_target_follow(target, "device-cancel", NULL);
     if (answer == NULL)
         return false;
     json_object_put(answer);

@@ -52,7 +52,7 @@ static int grow_mount(const struct cli_call *call, const struct tool_target *tar
 {
     const struct timespec pause = {0, POLL_MS * 1000000L};
     for (unsigned waited_ms = 0;; waited_ms += POLL_MS) {
-        struct json_object *result = tool_target_ask(target, "grow", NULL);
+        struct json_object *result = tool_target_follow(target, "grow", NULL);
         if (result == NULL)
             return TOOL_EXIT_FAILURE;
         bool waits = json_text(result, "waits_for")[0] != '\0';

@@ -22,7 +22,7 @@ static int ask_for_label(const struct tool_target *target, const char *text)
 {
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "label", text);
-    struct json_object *result = tool_target_ask(target, "label", arguments);
+    struct json_object *result = tool_target_follow(target, "label", arguments);
     json_object_put(arguments);
     json_object_put(result);
     return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;

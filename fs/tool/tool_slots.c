@@ -18,7 +18,7 @@ static int add(const struct cli_call *call, const struct tool_target *target, ui
     struct json_object *arguments = json_object_new_object();
     json_add_number(arguments, "slot_count", json_number(info, "slot_count") + count);
     json_object_put(info);
-    struct json_object *result = tool_target_ask(target, "slots", arguments);
+    struct json_object *result = tool_target_follow(target, "slots", arguments);
     json_object_put(arguments);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;

@@ -39,7 +39,7 @@ static int add_to_device(const struct cli_call *call, const struct tool_target *
 
 static int add_to_mount(const struct cli_call *call, const struct tool_target *target)
 {
-    struct json_object *result = tool_target_ask(target, "superblocks-add", NULL);
+    struct json_object *result = tool_target_follow(target, "superblocks-add", NULL);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
     int exit_code = print_count(call, target, json_number(result, "copy_count"));

@@ -31,7 +31,7 @@ bool tool_target_only(struct tool_target *target, struct text *why);
 // Asks the daemon; prints the error. NULL then.
 struct json_object *tool_target_ask(const struct tool_target *target, const char *verb,
                                     struct json_object *arguments);
-// The same for a command that follows a job of the daemon, which goes on if the command gives up: a
+// The same for work that goes on if the command gives up, such as a job or a superblock's change: a
 // request without an answer in time is repeated for 30 s. Only for requests that may be repeated.
 struct json_object *tool_target_follow(const struct tool_target *target, const char *verb,
                                        struct json_object *arguments);

@@ -37,7 +37,8 @@ _directory_configure() {
 directory_start() {
     local node
     [ "$(findmnt --noheadings --output SOURCE /etc | tail -n 1)" = lunfs-test ] || fail "/etc is not private"
-    LD_LIBRARY_PATH=$(find "$BUILD"/unpacked/{slapd,libnss-ldapd} -type d -name '*-linux-gnu' | paste -sd :)
+    # slapd needs the libldap of its own version, which the host may not have yet.
+    LD_LIBRARY_PATH=$(find "$BUILD"/unpacked/{slapd,libnss-ldapd,libldap*} -type d -name '*-linux-gnu' | paste -sd :)
     export LD_LIBRARY_PATH
     _directory_configure
     "$BUILD/unpacked/slapd/usr/sbin/slapd" -f "$RUN_DIR/slapd.conf" -h "$(_directory_url)"

@@ -167,10 +167,26 @@ bool cpu_features_have_any(const struct cpu_features *features, const char *name
     return false;
 }
 
+// Kernels differ in whether they add Intel's bits: newer ones omit spec_ctrl where AMD's IBPB does
+// not clear the predictions of returns. The MSRs are the same under both names.
+void cpu_features_drop_aliases(struct cpu_features *features)
+{
+    static const struct {
+        const char *intels, *amds;
+    } aliases[] = {{"spec_ctrl", "amd_ibrs amd_ibpb"},
+                   {"intel_stibp", "amd_stibp"},
+                   {"spec_ctrl_ssbd", "amd_ssbd"}};
+    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++) {
+        if (cpu_features_are_of_amd(features) && cpu_features_have(features, aliases[i].amds))
+            cpu_features_remove(features, aliases[i].intels);
+    }
+}
+
 bool cpu_features_cover(const struct cpu_features *offered, const struct cpu_features *wanted,
                         struct text *missing)
 {
     struct cpu_features rest = *wanted;
+    cpu_features_drop_aliases(&rest);
     cpu_features_remove(&rest, derived);
     cpu_features_remove(&rest, cpu_features_weaknesses);
     if (!subtract(&rest, offered))
@@ -195,6 +211,7 @@ void cpu_features_withhold(struct cpu_features *features)
         cpu_features_remove(features, "gds_no its_no");
     if (!cpu_features_are_of_amd(features))
         return;
+    cpu_features_drop_aliases(features);
     cpu_features_remove(features, "arch_capabilities");
     for (unsigned i = 0; i < CPU_FEATURE_WORDS; i++) {
         if (cpu_words[i].function == CPU_WORD_CAPABILITIES)

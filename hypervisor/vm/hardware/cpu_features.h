@@ -22,6 +22,8 @@ enum { PROCESSOR_NAMES_BYTES = 400 }; // for a list of features in a message
 bool cpu_features_are_of_amd(const struct cpu_features *features);
 // Removes what no VM of hardware level 2 gets.
 void cpu_features_withhold(struct cpu_features *features);
+// On AMD: removes Intel's name of each speculation control that the set has under AMD's name too.
+void cpu_features_drop_aliases(struct cpu_features *features);
 
 bool cpu_features_have(const struct cpu_features *features, const char *names); // all of them
 bool cpu_features_have_any(const struct cpu_features *features, const char *names);

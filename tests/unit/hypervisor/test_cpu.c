@@ -220,6 +220,31 @@ static void test_level_2_migrates_to_newer_processors(void **state)
     assert_refused(migrates_to(&sapphire_rapids), "hle rtm mpx");
 }
 
+// What KVM announces of the speculation controls on Zen 2 and 3.
+#define ZEN_3 V3 "amd_ibrs amd_ibpb amd_stibp amd_ssbd intel_stibp spec_ctrl_ssbd "
+static const struct mock_host zen_3_linux_6_1 = {"AuthenticAMD", ZEN_3 "spec_ctrl", 48,
+                                                 .msrs = {USUAL_MSRS}};
+static const struct mock_host zen_3_linux_7_3 = {"AuthenticAMD", ZEN_3, 48, .msrs = {USUAL_MSRS}};
+
+static void test_a_newer_kernel_takes_the_vms_of_an_older_one(void **state)
+{
+    struct hardware stored = {.cpu = HARDWARE_CPU_V2};
+    (void)state;
+    assert_true(boot(&zen_3_linux_6_1, 1, (struct hardware){0}));
+    assert_features("amd_ibrs amd_ibpb amd_stibp amd_ssbd", "spec_ctrl intel_stibp spec_ctrl_ssbd");
+
+    assert_true(boot(&zen_3_linux_6_1, 1, (struct hardware){.level = 1}));
+    assert_features("spec_ctrl", "");
+    assert_true(migrates_to(&zen_3_linux_7_3));
+    assert_refused(migrates_to(&epyc), "amd_ibrs");
+
+    assert_true(cpu_features_parse(&stored.cpu_features,
+                                   "x86-64-v2 AuthenticAMD 48 " V2 "spec_ctrl amd_ibrs amd_ibpb",
+                                   true, &why));
+    assert_true(boot(&zen_3_linux_7_3, 1, stored));
+    assert_features("amd_ibrs amd_ibpb", "spec_ctrl");
+}
+
 static void test_what_a_host_lacks_is_named(void **state)
 {
     struct mock_host narrow = broadwell, old_pmu = broadwell, no_spec_ctrl = broadwell;
@@ -375,6 +400,7 @@ int main(void)
         cmocka_unit_test(test_a_setting_that_the_host_lacks_is_refused),
         cmocka_unit_test(test_hyperv_is_in_front_of_kvm),
         cmocka_unit_test(test_level_2_migrates_to_newer_processors),
+        cmocka_unit_test(test_a_newer_kernel_takes_the_vms_of_an_older_one),
         cmocka_unit_test(test_what_a_host_lacks_is_named),
         cmocka_unit_test(test_a_missing_msr_matters_only_with_a_value),
         cmocka_unit_test(test_a_different_xsave_layout_is_refused),

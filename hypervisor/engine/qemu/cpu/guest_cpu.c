@@ -134,6 +134,7 @@ bool guest_cpu_load(struct guest_cpu *cpu, struct json_object *facts, struct tex
                   expected.bytes);
         return false;
     }
+    cpu_features_drop_aliases(&cpu->features); // QEMU would insist on them
     struct cpu_features known = cpu->features;
     TEXT(unknown, PROCESSOR_NAMES_BYTES);
     feature_names_keep_known(&known);

@@ -17,6 +17,11 @@
 
 enum { NAMESPACES = CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWUTS };
 
+uid_t jail_user_of(pid_t owner)
+{
+    return 0x70000000U + (uid_t)owner;
+}
+
 // The C library does not know of the new process, so these functions make only system calls. They
 // return false with errno.
 
@@ -50,18 +55,30 @@ bool jail_add_device(const struct jail *jail, const char *path)
            chown(path + 1, jail->user, jail->user) == 0;
 }
 
+bool jail_add_processes(void)
+{
+    return mkdir("proc", 0755) == 0 &&
+           mount("proc", "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, "subset=pid") == 0;
+}
+
+static bool add_usr(const char *usr)
+{
+    const unsigned long read_only = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV;
+    return mkdir("usr", 0755) == 0 && symlink("usr/lib", "lib") == 0 &&
+           symlink("usr/lib64", "lib64") == 0 && mount(usr, "usr", NULL, MS_BIND, NULL) == 0 &&
+           mount(NULL, "usr", NULL, read_only, NULL) == 0;
+}
+
 // The old root is detached, so that the program keeps no volume mounted.
 static bool enter_empty_root(const struct jail *jail)
 {
-    const unsigned long read_only = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV;
     umask(022);
-    return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
+    return (mkdir(VM_RUN, S_IRWXU) == 0 || errno == EEXIST) &&
+           mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
            mount("jail", VM_RUN, "tmpfs", MS_NOSUID | MS_NOEXEC,
                  "size=4m,nr_inodes=512,mode=755") == 0 &&
-           chdir(VM_RUN) == 0 && mkdir("usr", 0755) == 0 && symlink("usr/lib", "lib") == 0 &&
-           symlink("usr/lib64", "lib64") == 0 &&
-           mount(jail->usr, "usr", NULL, MS_BIND, NULL) == 0 &&
-           mount(NULL, "usr", NULL, read_only, NULL) == 0 && jail->furnish(jail) &&
+           chdir(VM_RUN) == 0 && (jail->usr == NULL || add_usr(jail->usr)) &&
+           (jail->furnish == NULL || jail->furnish(jail)) &&
            syscall(SYS_pivot_root, ".", ".") == 0 && umount2(".", MNT_DETACH) == 0 &&
            chdir("/") == 0;
 }
@@ -70,19 +87,28 @@ static bool enter_empty_root(const struct jail *jail)
 static bool drop_rights(uid_t user)
 {
     const struct rlimit none = {0, 0};
-    sigset_t no_signals;
-    sigemptyset(&no_signals);
-    return sigprocmask(SIG_SETMASK, &no_signals, NULL) == 0 && setrlimit(RLIMIT_CORE, &none) == 0 &&
-           prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && syscall(SYS_setgroups, 0, NULL) == 0 &&
-           syscall(SYS_setresgid, user, user, user) == 0 &&
+    return setrlimit(RLIMIT_CORE, &none) == 0 && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+           syscall(SYS_setgroups, 0, NULL) == 0 && syscall(SYS_setresgid, user, user, user) == 0 &&
            syscall(SYS_setresuid, user, user, user) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
+}
+
+int jail_enter(const struct jail *jail)
+{
+    pid_t parent = getppid();
+    if (unshare(NAMESPACES & ~CLONE_NEWPID) != 0 || !enter_empty_root(jail) ||
+        !drop_rights(jail->user))
+        return errno;
+    return getppid() == parent ? 0 : ESRCH;
 }
 
 // `errors` is a pipe that gets the errno if the program cannot start.
 _Noreturn static void become_program(const struct jail *jail, int errors)
 {
     static const char *const environment[] = {NULL};
-    if (take_files(jail, &errors) && enter_empty_root(jail) && drop_rights(jail->user))
+    sigset_t no_signals;
+    sigemptyset(&no_signals);
+    if (take_files(jail, &errors) && enter_empty_root(jail) &&
+        sigprocmask(SIG_SETMASK, &no_signals, NULL) == 0 && drop_rights(jail->user))
         execve(jail->arguments[0], (char *const *)jail->arguments, (char *const *)environment);
     int error = errno;
     _exit(write(errors, &error, sizeof(error)) < 0 ? 2 : 1);

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
-#include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -22,10 +21,6 @@
 #include "hypervisor/vm/vm.h"
 
 #define PROGRAM "/bin/qemu-system-x86_64" // below /usr
-
-// Each VM has a user of its own: this number plus its supervisor's process ID. Neither Debian nor
-// systemd gives out these numbers.
-#define FIRST_USER 0x70000000U
 
 enum { TYPES_BYTES_MAX = 64 << 10 };
 
@@ -48,23 +43,15 @@ bool qemu_is_installed(struct text *why)
     return false;
 }
 
-static bool furnish_nothing(const struct jail *jail)
-{
-    (void)jail;
-    return true;
-}
-
 // What `-machine help` prints, which the caller frees. NULL if QEMU cannot be asked.
 static char *list_machine_types(void)
 {
     CLEANUP_CLOSE int output = memfd_create("machine types", MFD_CLOEXEC);
     const struct jail jail = {.arguments = CHILD_ARGUMENTS("/usr" PROGRAM, "-machine", "help"),
                               .usr = find_usr(),
-                              .user = FIRST_USER + (uid_t)getpid(),
-                              .output = output,
-                              .furnish = furnish_nothing};
+                              .user = jail_user_of(getpid()),
+                              .output = output};
     pid_t pid = 0;
-    mkdir(VM_RUN, S_IRWXU);
     bool has_run = output > 0 && jail_start(&jail, &pid) == 0;
     if (pid > 0)
         child_reap(pid);
@@ -144,15 +131,14 @@ static bool furnish(const struct jail *jail)
     }
     if (pinned.rlim_max != 0 && setrlimit(RLIMIT_MEMLOCK, &pinned) != 0)
         return false;
-    return mkdir("proc", 0755) == 0 &&
-           mount("proc", "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, "subset=pid") == 0;
+    return jail_add_processes();
 }
 
 void qemu_program_start(struct assembly *assembly, int output, pid_t *pid)
 {
     const struct jail jail = {.arguments = (const char *const *)assembly->arguments,
                               .usr = find_usr(),
-                              .user = FIRST_USER + (uid_t)getppid(),
+                              .user = jail_user_of(getppid()), // the supervisor
                               .files = assembly->files,
                               .file_count = assembly->file_count,
                               .output = output,

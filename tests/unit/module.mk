@@ -800,6 +800,11 @@ tests/unit/test_machine_served_SOURCES   := tests/unit/hypervisor/test_machine_s
 tests/unit/test_machine_served_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_served_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_confinement
+tests/unit/test_confinement_SOURCES   := tests/unit/hypervisor/test_confinement.c
+tests/unit/test_confinement_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_confinement_LDLIBS    := -lcmocka -lseccomp
+
 UNIT_TESTS += tests/unit/test_machine_ports
 tests/unit/test_machine_ports_SOURCES   := tests/unit/hypervisor/test_machine_ports.c tests/unit/hypervisor/guest_driver.c
 tests/unit/test_machine_ports_LIBRARIES := hypervisor fs/protocol base

@@ -8,12 +8,12 @@
 
 // A guest that breaks out finds nothing of the keeper's.
 void inheritance_keep_own(const struct machine_options *machine, const struct life_files *files,
-                          int channel)
+                          int channel, int usher)
 {
-    int kept[3 + MACHINE_FILES + MACHINE_CARDS_MAX * CARD_QUEUES_MAX] = {channel, files->locks[0],
-                                                                         files->locks[1]};
-    unsigned count = 3 + MACHINE_FILES;
-    memcpy(kept + 3, machine->files, sizeof(machine->files));
+    int kept[4 + MACHINE_FILES + MACHINE_CARDS_MAX * CARD_QUEUES_MAX] = {
+        channel, usher, files->locks[0], files->locks[1]};
+    unsigned count = 4 + MACHINE_FILES;
+    memcpy(kept + 4, machine->files, sizeof(machine->files));
     for (unsigned i = 0; i < machine->card_count; i++) {
         const struct card_files *held = &machine->cards[i].held;
         memcpy(kept + count, held->taps, held->count * sizeof(*kept));

@@ -4,6 +4,7 @@
 
 #include "hypervisor/engine/engine.h"
 
-// Closes all but the standard streams, the locks, `channel`, and the machine's files and taps.
+// Closes all but the standard streams, the locks, `channel`, `usher`, and the machine's files and
+// taps.
 void inheritance_keep_own(const struct machine_options *machine, const struct life_files *files,
-                          int channel);
+                          int channel, int usher);

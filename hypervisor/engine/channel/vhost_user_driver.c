@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/host/local_socket.h"
 #include "base/virtio/vhost_user.h"
+#include "hypervisor/engine/channel/disk_sockets.h"
 #include "hypervisor/engine/channel/vhost_user_call.h"
 
 #define BIT(number) (UINT64_C(1) << (number))
@@ -248,15 +248,11 @@ static void hang_up(struct vhost_user_driver *driver)
 
 bool vhost_user_driver_connect(struct vhost_user_driver *driver, const char *path)
 {
-    const struct timeval patience = {.tv_sec = 10}; // then the back end counts as gone
     uint64_t protocol = 0;
-    int socket = local_socket_connect(path);
-    if (socket < 0) {
-        errno = -socket;
+    int socket = disk_socket_connect(path);
+    if (socket < 0)
         return false;
-    }
     driver->socket = socket;
-    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
     if (!negotiate(driver, &protocol) || !give_memory(driver) ||
         ((protocol & BIT(VHOST_USER_PROTOCOL_F_INFLIGHT_SHMFD)) != 0 &&
          !give_inflight_region(driver)) ||

@@ -26,6 +26,7 @@
 struct native_life {
     struct arrival_target target; // zeroed if the guest has booted
     int base;                     // of a linked clone; else -1
+    struct usher usher;
 };
 
 static bool check_host(const struct machine_options *machine, struct text *why)
@@ -50,7 +51,7 @@ static void begin(struct life *life, struct machine_options *machine,
     life->channel = pair[0];
     CLEANUP_CLOSE int kept = files->arrival != NULL ? kept_memory_take(files->arrival) : -1;
     machine->files[MACHINE_FILE_MEMORY] = kept >= 0 ? kept : 0;
-    life->process = life_begin(machine, files, pair[1]);
+    life->process = life_begin(machine, files, pair[1], &own->usher);
     machine->files[MACHINE_FILE_MEMORY] = 0;
     if (files->is_supervised)
         close(pair[1]);
@@ -66,6 +67,7 @@ static void end(struct life *life, const struct vm *vm)
 {
     struct native_life *own = life->own;
     end_receiving(life);
+    usher_stop(&own->usher);
     lazy_load_free(own->target.load);
     shared_base_put(vm, own->base);
     if (life->channel >= 0)

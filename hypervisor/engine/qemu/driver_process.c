@@ -305,7 +305,7 @@ static void prepare(struct process *process, const struct machine_options *machi
     process->is_paused = json_flag(driver->facts, "paused");
     process->is_moving = arrival != NULL;
     CHECK(dup2(files->console, driver->console) >= 0);
-    inheritance_keep_own(machine, files, channel);
+    inheritance_keep_own(machine, files, channel, -1);
     descriptors_reserve(DESCRIPTORS);
     process->transfer.parts = &process->parts;
     process->transfer.news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

@@ -9,8 +9,10 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/host/capabilities.h"
+#include "hypervisor/vm/jail.h"
 
 // Allowed if what `mask` leaves of argument `argument` is `value`; always if `mask` is 0. A call
 // may have several rows: one is enough.
@@ -46,9 +48,7 @@ static const struct row rows[] = {
     {SCMP_SYS(ftruncate), 0, 0, 0},
     {SCMP_SYS(fcntl), 1, UINT32_MAX, F_ADD_SEALS},
     {SCMP_SYS(lseek), 0, 0, 0},
-    // a disk whose process has died and is back
-    {SCMP_SYS(socket), 0, UINT32_MAX, AF_UNIX},
-    {SCMP_SYS(connect), 0, 0, 0},
+    // a disk whose process has died and is back (disk_sockets.h)
     {SCMP_SYS(setsockopt), 0, 0, 0},
     {SCMP_SYS(sendmsg), 0, 0, 0},
     {SCMP_SYS(recvmsg), 0, 0, 0},
@@ -74,7 +74,7 @@ static const struct row rows[] = {
     {SCMP_SYS(munmap), 0, 0, 0},
     {SCMP_SYS(madvise), 0, 0, 0},
     {SCMP_SYS(brk), 0, 0, 0},
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#if !CONFINEMENT_HAS_JAIL
     // a sanitizer's threads and reports
     {SCMP_SYS(sigaltstack), 0, 0, 0},
     {SCMP_SYS(sched_getaffinity), 0, 0, 0},
@@ -102,7 +102,10 @@ int confinement_enter(void)
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     if (filter == NULL)
         return -ENOMEM;
-    int result = capabilities_keep(0);
+    const struct jail jail = {.user = jail_user_of(getppid())};
+    int result = geteuid() == 0 && CONFINEMENT_HAS_JAIL ? -jail_enter(&jail) : 0;
+    if (result == 0)
+        result = capabilities_keep(0);
     if (result == 0)
         result = add_rows(filter);
     if (result == 0)

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/descriptors.h"
 #include "base/text.h"
 #include "hypervisor/engine/channel/inheritance.h"
@@ -27,7 +28,7 @@ static void begin_as_new(void)
 }
 
 _Noreturn static void live(const struct machine_options *machine, const struct life_files *files,
-                           int channel)
+                           int channel, int usher)
 {
     static const int statuses[] = {[MACHINE_OFF] = EXIT_SUCCESS,
                                    [MACHINE_RESET] = LIFE_RESET,
@@ -38,7 +39,8 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     if (files->console >= 0 &&
         (dup2(files->console, STDIN_FILENO) < 0 || dup2(files->console, STDOUT_FILENO) < 0))
         _exit(EXIT_FAILURE);
-    inheritance_keep_own(machine, files, channel);
+    inheritance_keep_own(machine, files, channel, usher);
+    disk_sockets_use_usher(usher);
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, channel, &why);
     char *rest = end == MACHINE_FAILED ? why.bytes : NULL;
@@ -49,12 +51,14 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     _exit(statuses[end]);
 }
 
-pid_t life_begin(const struct machine_options *machine, const struct life_files *files, int channel)
+pid_t life_begin(const struct machine_options *machine, const struct life_files *files, int channel,
+                 struct usher *usher)
 {
+    CLEANUP_CLOSE int asking = usher_start(usher, machine);
     fflush(NULL);
-    pid_t child = fork();
+    pid_t child = asking >= 0 ? fork() : -1;
     if (child == 0)
-        live(machine, files, channel);
+        live(machine, files, channel, asking);
     return child;
 }
 

@@ -293,8 +293,8 @@ static bool confine(struct machine *machine)
     int result = machine->options->is_unconfined ? 0 : confinement_enter();
     errno = -result;
     return result == 0 || fail(machine, CODE_START,
-                               "cannot confine the VM process with seccomp (only `lunvm "
-                               "run --unconfined` works without it)");
+                               "cannot confine the VM process with namespaces and seccomp (only "
+                               "`lunvm run --unconfined` works without them)");
 }
 
 static void take_down(struct machine *machine)

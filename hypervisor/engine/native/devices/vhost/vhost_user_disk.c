@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/host/local_socket.h"
 #include "base/text.h"
 #include "base/virtio/vhost_user.h"
+#include "hypervisor/engine/channel/disk_sockets.h"
 #include "hypervisor/engine/channel/vhost_user_call.h"
 #include "hypervisor/engine/native/devices/cache/cached_disk.h"
 #include "hypervisor/engine/native/devices/device_state.h"
@@ -302,17 +302,6 @@ static void on_reset(void *context)
 
 // --- life ----------------------------------------------------------------------------------------
 
-static int connect_to(const char *path)
-{
-    const struct timeval patience = {.tv_sec = 10}; // then it counts as gone
-    int file = local_socket_connect(path);
-    if (file >= 0)
-        setsockopt(file, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-    else
-        errno = -file;
-    return file;
-}
-
 struct offer {
     uint64_t queue_count;
     struct vhost_user_config config;
@@ -418,7 +407,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
     int pair[2];
     CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0);
     *disk = (struct vhost_user_disk){.path = path,
-                                     .socket = is_absent ? -1 : connect_to(path),
+                                     .socket = is_absent ? -1 : disk_socket_connect(path),
                                      .backend_features = disk_features,
                                      .news = pair[0],
                                      .its_news = pair[1],
@@ -453,7 +442,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
 static bool find_again(struct vhost_user_disk *disk)
 {
     struct offer offer;
-    disk->socket = connect_to(disk->path);
+    disk->socket = disk_socket_connect(disk->path);
     bool is_back = disk->socket >= 0 && negotiate(disk, &offer) &&
                    (disk->pci.offered & disk_features & ~disk->backend_features) == 0 &&
                    offer.queue_count >= disk->pci.queue_count &&

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/param.h>
@@ -11,7 +12,9 @@
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/host/clock.h"
+#include "base/host/descriptors.h"
 #include "base/host/local_socket.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
@@ -137,6 +140,45 @@ static bool answer(struct guest_tree *tree, int connection, bool is_last)
     return true;
 }
 
+// --- the two processes ---------------------------------------------------------------------------
+
+// Root stays behind as the parent of the disk server. A byte tells it to outlive its own parent.
+_Noreturn static void watch_over(pid_t child, int news)
+{
+    char byte;
+    descriptors_keep_only(&news, 1);
+    if (TEMP_FAILURE_RETRY(read(news, &byte, 1)) == 1)
+        prctl(PR_SET_PDEATHSIG, 0);
+    shutdown(news, SHUT_WR);
+    child_reap(child);
+    _exit(EXIT_SUCCESS);
+}
+
+// Returns only in a child, whose end is also that of all that it starts: its socket to the parent,
+// or -1.
+static int split(struct text *why)
+{
+    int ends[2];
+    pid_t child = -1;
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0 ||
+        unshare(CLONE_NEWPID) != 0 || (child = fork()) < 0) {
+        text_fail(why, CODE_HOST_RESOURCES, "cannot start a process: %s", strerror(errno));
+        return -1;
+    }
+    if (child > 0)
+        watch_over(child, ends[0]);
+    close(ends[0]);
+    return ends[1];
+}
+
+// The command may end as soon as it has its answer, so this waits for the parent.
+static void stay(int parent)
+{
+    char byte = 0;
+    if (write(parent, &byte, 1) == 1)
+        (void)!TEMP_FAILURE_RETRY(read(parent, &byte, 1));
+}
+
 void file_server_run(const char *place, const char *backup, unsigned idle_s)
 {
     struct appliance appliance = {.handle = NULL};
@@ -145,10 +187,11 @@ void file_server_run(const char *place, const char *backup, unsigned idle_s)
     TEXT(why, WHY_BYTES);
     (void)signal(SIGPIPE, SIG_IGN);
     close_range(FILE_SERVER_FIRST, FILE_SERVER_LISTENER, CLOSE_RANGE_CLOEXEC);
-    if (appliance_start(&appliance, place, backup, &why) &&
+    int parent = appliance_prepare(&appliance, place, backup, &why) ? split(&why) : -1;
+    if (parent >= 0 && appliance_start(&appliance, &why) &&
         guest_tree_open(&tree, &appliance, &why)) {
         if (idle_s > 0)
-            prctl(PR_SET_PDEATHSIG, 0);
+            stay(parent);
         for (int next = FILE_SERVER_FIRST; next >= 0 && answer(&tree, next, idle_s == 0);)
             next = accept_root(idle_s);
     } else {

@@ -43,6 +43,9 @@ struct libguestfs_statuses {
     CALL(const char *, last_error, struct guestfs_h *)                                             \
     CALL(int, last_errno, struct guestfs_h *)                                                      \
     CALL(int, set_backend, struct guestfs_h *, const char *)                                       \
+    CALL(const char *, get_path, struct guestfs_h *)                                               \
+    CALL(int, set_path, struct guestfs_h *, const char *)                                          \
+    CALL(int, set_cachedir, struct guestfs_h *, const char *)                                      \
     CALL(int, set_tmpdir, struct guestfs_h *, const char *)                                        \
     CALL(int, add_drive_opts, struct guestfs_h *, const char *, ...)                               \
     CALL(int, launch, struct guestfs_h *)                                                          \

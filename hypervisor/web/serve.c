@@ -160,7 +160,7 @@ static bool listen_with_certificate(const struct cli_call *call, const struct en
         return false;
     front->credentials.is_fixed = chain != NULL;
     front->listener = listen_at(endpoint, why);
-    if (front->listener < 0)
+    if (front->listener < 0 || !certificate_record(certificate, why))
         return false;
     front->replacements = local_socket_listen(CERTIFICATE_SOCKET, 1);
     if (front->replacements < 0)

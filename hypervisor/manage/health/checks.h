@@ -66,6 +66,17 @@ void judge_replicas(struct json_object *report, struct json_object *rows,
                     const struct paths *volumes, uint64_t now);
 void judge_backups(struct json_object *report, struct json_object *jobs, uint64_t now);
 
+// --- check_expiry.c ------------------------------------------------------------------------------
+
+// Only reads /run.
+void check_certificate(struct json_object *report, const char *host);
+void check_tokens(struct json_object *report, const char *host);
+
+// The times are in ms since 1970. `token` is its record.
+void judge_certificate(struct json_object *report, const char *host, uint64_t expires_ms,
+                       uint64_t now_ms);
+void judge_token(struct json_object *report, struct json_object *token, uint64_t now_ms);
+
 // --- check_marks.c -------------------------------------------------------------------------------
 
 // A step of check_backups.

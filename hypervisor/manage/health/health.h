@@ -17,6 +17,10 @@
 // alerts.
 #define HEALTH_SENDER_FAILURE "sender-failure.json"
 
+// While the web service listens at the socket, the file has the "expires_ms" of its certificate.
+#define HEALTH_CERTIFICATE_SOCKET "/run/lunvm-web/certificate.socket"
+#define HEALTH_CERTIFICATE        "/run/lunvm-web/certificate.json"
+
 // A report, which is the caller's, after at most `wait_ms` and HEALTH_TRAVEL_MS:
 //
 //   conditions  the worst first. One about a VM has its "vm_id", "folder" and "tags"

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/broker/state.h"
 
@@ -81,6 +82,17 @@ void certificate_deinit(struct certificate *certificate)
     free(certificate->chain);
     free(certificate->key);
     *certificate = (struct certificate){.chain = NULL};
+}
+
+bool certificate_record(const struct certificate *certificate, struct text *why)
+{
+    CLEANUP_JSON struct json_object *shown = chain_describe(certificate->chain, why);
+    if (shown == NULL)
+        return false;
+    if (state_write_json(AT_FDCWD, HEALTH_CERTIFICATE, shown))
+        return true;
+    text_add(why, "cannot write " HEALTH_CERTIFICATE ": %s", strerror(errno));
+    return false;
 }
 
 // --- making one ----------------------------------------------------------------------------------

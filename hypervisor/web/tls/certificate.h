@@ -4,11 +4,12 @@
 
 #include <stdbool.h>
 
+#include "hypervisor/manage/health/health.h"
 #include "hypervisor/web/broker/state.h"
 #include "hypervisor/web/tls/chain.h"
 
-#define CERTIFICATE_INSTALLED STATE_LIB "/installed.pem"      // the chain and its key
-#define CERTIFICATE_SOCKET    STATE_RUN "/certificate.socket" // front/credentials.h
+#define CERTIFICATE_INSTALLED STATE_LIB "/installed.pem" // the chain and its key
+#define CERTIFICATE_SOCKET    HEALTH_CERTIFICATE_SOCKET  // front/credentials.h
 
 struct certificate {
     char *chain, *key;                         // PEM
@@ -26,6 +27,8 @@ bool certificate_load_own(struct certificate *certificate, struct text *why);
 // The one that an administrator has installed, or else the self-signed one.
 bool certificate_load_default(struct certificate *certificate, struct text *why);
 void certificate_deinit(struct certificate *certificate);
+// Tells health that the service presents it from now on.
+bool certificate_record(const struct certificate *certificate, struct text *why);
 
 // The content, which is the caller's; NULL with a sentence in `why`.
 char *certificate_read_file(const char *path, struct text *why);

@@ -71,7 +71,7 @@ static int switch_to(const struct certificate *next, bool is_own, struct text *w
         return 503;
     if (is_own ? unlink(CERTIFICATE_INSTALLED) == 0 || errno == ENOENT
                : state_write(AT_FDCWD, CERTIFICATE_INSTALLED, next->chain, strlen(next->chain)))
-        return 0;
+        return certificate_record(next, why) ? 0 : 500;
     text_add(why,
              "cannot change " CERTIFICATE_INSTALLED
              ": %s; the next start of lunvm-web uses the previous certificate",

@@ -217,6 +217,43 @@ static void test_backups(void **state)
 #define STUCK(name)                                                                                \
     "vm-stuck (supervisors of n1): the VM /vm/" name " waits for a disk or does not answer on n1"
 
+#define DAY_MS UINT64_C(86400000)
+
+static void expect_of_token(const char *expected, unsigned life_days, uint64_t age_ms)
+{
+    CLEANUP_JSON struct json_object *token = json_tokener_parse("{'name': 'ci', 'user': 'eve'}");
+    struct json_object *report = report_new();
+    json_add_number(token, "created_ms", DAY_MS);
+    if (life_days > 0)
+        json_add_number(token, "expires_ms", (1 + life_days) * DAY_MS);
+    judge_token(report, token, DAY_MS + age_ms);
+    expect_report(report, expected);
+}
+
+static void test_expiry(void **state)
+{
+    const char *due = "token-expiring (tokens): the API token ci of eve must be replaced";
+    const enum condition_level levels[] = {LEVEL_WARNING, LEVEL_ERROR};
+    (void)state;
+    expect_of_token("", 90, 76 * DAY_MS - 1);
+    expect_of_token(due, 90, 76 * DAY_MS);
+    expect_of_token(due, 90, 97 * DAY_MS - 1);
+    expect_of_token("", 90, 97 * DAY_MS);
+    expect_of_token("", 2, DAY_MS);
+    expect_of_token("", 0, DAY_MS);
+
+    struct json_object *report = report_new();
+    judge_certificate(report, "n1", 100 * DAY_MS, 86 * DAY_MS - 1);
+    expect_report(report, "");
+    for (unsigned i = 0; i < COUNT(levels); i++) {
+        report = report_new();
+        judge_certificate(report, "n1", 100 * DAY_MS, 100 * DAY_MS - 1 + i);
+        assert_int_equal(condition_level(json_element(report, "conditions", 0)), levels[i]);
+        expect_report(report, "certificate-expiring (certificate of n1): the web service of n1 "
+                              "needs a new certificate");
+    }
+}
+
 static void test_supervisors(void **state)
 {
     struct json_object *report = report_new();
@@ -358,6 +395,7 @@ int main(void)
         cmocka_unit_test(test_replicas),
         cmocka_unit_test(test_schedules),
         cmocka_unit_test(test_backups),
+        cmocka_unit_test(test_expiry),
         cmocka_unit_test(test_supervisors),
         cmocka_unit_test(test_ha),
         cmocka_unit_test(test_hosts),

@@ -393,6 +393,19 @@ static bool restore_record(const struct setting *setting, const struct record_ki
                kind->only_name != NULL ? "" : setting->name);
 }
 
+static bool restore_token(const struct setting *setting, const struct archive_restoring *how,
+                          struct text *why)
+{
+    RECORD(revocation);
+    TEXT(problem, STORE_WHY_BYTES);
+    if (!record_find(&revocation, &revocation_records, setting->name, &problem) &&
+        !revocation.is_damaged)
+        return fail_with(&problem, why);
+    if (revocation.value != NULL || revocation.is_damaged)
+        return say(how, "left out the token %s, which has been revoked", setting->name);
+    return restore_record(setting, &token_records, how, why);
+}
+
 static bool restore_setting(const struct store *store, const struct setting *setting,
                             const struct archive_restoring *how, struct text *why)
 {
@@ -404,6 +417,8 @@ static bool restore_setting(const struct store *store, const struct setting *set
         return say(how, "left out the %s%s%s of %s, which is not mounted or is a copy",
                    line != NULL ? line->noun : kind->noun, line != NULL ? "" : " ", setting->name,
                    setting->volume);
+    if (kind == &token_records)
+        return restore_token(setting, how, why);
     return line != NULL ? restore_line(setting, line, how, why)
                         : restore_record(setting, kind, how, why);
 }

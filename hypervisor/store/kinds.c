@@ -73,6 +73,16 @@ const struct record_kind token_records = {
     .is_setting = true,
 };
 
+// By the token's ID, so that no saved file brings it back.
+const struct record_kind revocation_records = {
+    .folder = "revoked-tokens",
+    .noun = "revocation",
+    .list = "lunfs events",
+    .missing_code = CODE_API_NOT_FOUND,
+    .ending = "",
+    .lock = ".lock",
+};
+
 // Its folder also has the clones of a test, which share blocks with the volume's VMs.
 const struct record_kind plan_records = {
     .folder = "plans",
@@ -167,13 +177,10 @@ const struct record_kind recovery_records = {
     .lock = ".lock",
 };
 
-const struct record_kind *const record_kinds[] = {&place_records,    &backup_job_records,
-                                                  &alert_records,    &people_records,
-                                                  &token_records,    &plan_records,
-                                                  &task_records,     &network_records,
-                                                  &setup_records,    &ha_records,
-                                                  &schedule_records, &cpu_records,
-                                                  &recovery_records, NULL};
+const struct record_kind *const record_kinds[] = {
+    &place_records,    &backup_job_records, &alert_records,    &people_records,     &token_records,
+    &plan_records,     &task_records,       &network_records,  &setup_records,      &ha_records,
+    &schedule_records, &cpu_records,        &recovery_records, &revocation_records, NULL};
 
 const struct record_kind *record_kind_of_folder(const char *folder)
 {

@@ -134,7 +134,7 @@ static const struct cli_command restore_command = {
     .operands = "FILE",
     .summary = "Restore the settings of a file",
     .notes = "It adds and replaces settings, and removes none. Tokens that were revoked since are "
-             "valid again. VMs are found by their IDs, and an HA rule that does not hold causes "
+             "left out. VMs are found by their IDs, and an HA rule that does not hold causes "
              "live migrations.",
     .examples = "lunvm settings restore /backup/settings.json\n",
     .options = {CLI_OPTIONS(

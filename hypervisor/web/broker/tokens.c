@@ -181,6 +181,12 @@ static bool take(struct record *record, const char *id, struct text *why)
            record_find(record, &token_records, id, why);
 }
 
+static bool note_revocation(const char *id, struct text *why)
+{
+    RECORD(record);
+    return record_take(&record, &revocation_records, id, true, why) && record_save(&record, why);
+}
+
 int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
                  struct text *why)
 {
@@ -199,6 +205,8 @@ int token_revoke(const char *id, const struct caller *caller, struct json_object
                  role_name(caller->best_role));
         return 403;
     }
+    TEXT(ignored, 1); // a full volume or an earlier attempt must not keep the token valid
+    note_revocation(id, &ignored);
     if (!record_remove(&record, why))
         return status_of(why);
     forget_copy(id);

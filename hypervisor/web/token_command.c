@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm-web token: API tokens from the command line. It needs no running service.
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -51,19 +52,21 @@ static int run_create(const struct cli_call *call)
     enum role role = cli_has(call, "role") ? role_parse(cli_value(call, "role")) : ROLE_VIEWER;
     CLEANUP_JSON struct json_object *token = NULL;
     struct caller owner = {.role = ROLE_NONE};
-    uint64_t ms = 0;
+    const char *expires = cli_value(call, "expires");
+    bool is_forever = expires != NULL && strcmp(expires, "never") == 0;
+    uint64_t ms = (uint64_t)TOKEN_DAYS_DEFAULT * DAY_MS;
     TEXT(why, PATH_MAX);
     if (role == ROLE_NONE)
         return cli_refuse(call, "invalid role '%s': choose viewer, operator or administrator",
                           cli_value(call, "role"));
-    if (cli_has(call, "expires") &&
-        !value_parse_duration(cli_value(call, "expires"), &rule, &ms, &why))
+    if (expires != NULL && !is_forever && !value_parse_duration(expires, &rule, &ms, &why))
         return cli_refuse(call, "%s", why.bytes);
     if (geteuid() != 0)
         return web_fail(NEEDS_ROOT);
     if (!find_owner(user, role, &owner, &why))
         return web_fail(why.bytes);
-    if (token_create(call->operands[0], &owner, role, ms / DAY_MS, &token, &why) != 0)
+    if (token_create(call->operands[0], &owner, role, is_forever ? TOKEN_NEVER : ms / DAY_MS,
+                     &token, &why) != 0)
         return web_fail(why.bytes);
     record("Created", token);
     if (cli_has(call, "json"))
@@ -128,7 +131,9 @@ static const struct cli_option create_options[] = {
      .value = "viewer|operator|administrator",
      .help = "What the token may do (default: viewer)"},
     {.name = "user", .value = "USER", .help = "The user that it acts for (default: root)"},
-    {.name = "expires", .value = "DAYS", .help = "Let it expire after so long (default: never)"},
+    {.name = "expires",
+     .value = "DAYS",
+     .help = "Let it expire after so long, or 'never' (default: 90d)"},
     {0},
 };
 
@@ -137,7 +142,7 @@ static const struct cli_command create_command = {
     .operands = "LABEL",
     .summary = "Create an API token and print it",
     .notes = "The token is valid on every node. It cannot be shown again.",
-    .examples = "lunvm-web token create prometheus\n",
+    .examples = "lunvm-web token create prometheus --expires 365d\n",
     .options = {create_options, cli_json_options},
     .run = run_create,
 };

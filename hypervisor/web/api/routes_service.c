@@ -21,7 +21,8 @@ const struct route routes_service[] = {
      .fields = {ROUTE_FIELDS(
          {FIELD("name", TEXT, "What the token is for"), .is_required = true},
          {FIELD("role", TEXT, "viewer (default), operator or administrator; at most the caller's")},
-         {FIELD("expires_days", NUMBER, "Days until it expires (default: never)")})}},
+         {FIELD("expires_days", NUMBER, "Days until it expires (default: 90)")},
+         {FIELD("never_expires", FLAG, "It does not expire; excludes expires_days")})}},
     {ROUTE("DELETE", "/tokens/{id}", "revokeToken", VIEWER, TOKEN_REVOKE), .is_filtered = true,
      .summary = "Revoke one of the caller's API tokens, or any for an administrator"},
 

@@ -118,8 +118,8 @@ static int check_new(const char *name, const struct caller *owner, uint64_t days
         text_add(why, "the name of a token has 1 to %d bytes", TOKEN_NAME_BYTES);
         return 400;
     }
-    if (days > TOKEN_DAYS_MAX) {
-        text_add(why, "a token expires in at most %d days, or never", TOKEN_DAYS_MAX);
+    if (days == 0 || (days > TOKEN_DAYS_MAX && days != TOKEN_NEVER)) {
+        text_add(why, "a token expires after 1 to %d days", TOKEN_DAYS_MAX);
         return 400;
     }
     int status = token_list(owner, &present, why);
@@ -148,7 +148,8 @@ int token_create(const char *name, const struct caller *owner, enum role role, u
     text_copy(made.user_id, sizeof(made.user_id), owner->id);
     text_copy(made.role, sizeof(made.role), role_name(role));
     made.created_ms = (uint64_t)state_time_ms();
-    made.expires_ms = (struct layout_optional){days > 0, made.created_ms + days * DAY_MS};
+    if (days != TOKEN_NEVER)
+        made.expires_ms = (struct layout_optional){true, made.created_ms + days * DAY_MS};
     if (!record_take(&record, &token_records, made.id, true, why) ||
         !record_store(&record, &token_layout, &made, why))
         return status_of(why);

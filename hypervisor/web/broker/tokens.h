@@ -12,11 +12,12 @@
 struct json_object;
 struct text;
 
-enum { TOKEN_NAME_BYTES = 64, TOKEN_DAYS_MAX = 36500 };
+enum { TOKEN_NAME_BYTES = 64, TOKEN_DAYS_DEFAULT = 90, TOKEN_DAYS_MAX = 36500 };
+#define TOKEN_NEVER UINT64_MAX // instead of days
 
 // Each returns 0, or an HTTP status with a sentence in `why`.
 
-// `*token` is the caller's: its description, and "secret". `days` 0: it never expires.
+// `*token` is the caller's: its description, and "secret".
 int token_create(const char *name, const struct caller *owner, enum role role, uint64_t days,
                  struct json_object **token, struct text *why);
 // An array of {id, name, user, role, created_ms, expires_ms}. `owner` NULL: of all users.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Listing, creating and revoking API tokens.
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/json.h"
 #include "base/text.h"
@@ -42,13 +43,20 @@ void handle_token_create(struct request *request)
     const char *name = fields_value(request->values, "name");
     const char *wanted = fields_value(request->values, "role");
     const char *days = fields_value(request->values, "expires_days");
+    bool is_forever = json_object_object_get_ex(request->values, "never_expires", NULL);
     enum role role = wanted != NULL ? role_parse(wanted) : ROLE_VIEWER;
     struct json_object *token;
     TEXT(why, PATH_MAX);
     if (!may_create(request, role))
         return;
-    int status = token_create(name, &request->caller, role,
-                              days != NULL ? strtoull(days, NULL, 10) : 0, &token, &why);
+    if (is_forever && days != NULL) {
+        request_refuse(request, 400, "give either 'expires_days' or 'never_expires'");
+        return;
+    }
+    uint64_t count =
+        days != NULL ? MIN(strtoull(days, NULL, 10), TOKEN_NEVER - 1) : TOKEN_DAYS_DEFAULT;
+    int status =
+        token_create(name, &request->caller, role, is_forever ? TOKEN_NEVER : count, &token, &why);
     if (status != 0) {
         request_refuse_why(request, status, &why);
         return;

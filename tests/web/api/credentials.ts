@@ -120,7 +120,12 @@ async function testTokens(): Promise<void> {
         editJson(await fileOn("n1", `${mount}/.lunvm/tokens/${token.id}`), { expires_ms: Date.now() });
         await Client.withToken("n2", token.secret).refuses(401, /expired/, "GET", "/status");
 
+        await viewer.refuses(400, /1 to 36500 days/, "POST", "/tokens", { name: "none", expires_days: 0 });
+        await viewer.refuses(400, /either/, "POST", "/tokens", { name: "both", expires_days: 1, never_expires: true });
+        assert.equal((await newToken(viewer, { name: "lasting", never_expires: true })).expires_ms, null);
+
         const other = await newToken(viewer, { name: "other" });
+        assert.equal(other.expires_ms - other.created_ms, 90 * 86400_000);
         await on("n3", "lunvm-web", "token", "revoke", other.id);
         await Client.withToken("n1", other.secret).expect(401, "GET", "/status");
     });

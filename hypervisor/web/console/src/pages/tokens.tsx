@@ -7,7 +7,7 @@ import { useStore } from "../api/store";
 import type { NewToken, Token } from "../api/types";
 import { Button } from "../ui/controls";
 import { Dialog, FormDialog, type Submission } from "../ui/dialog";
-import { SelectField, TextField } from "../ui/fields";
+import { CheckField, SelectField, TextField } from "../ui/fields";
 import { capitalized, time } from "../ui/format";
 import { Loaded, PageHead } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
@@ -43,8 +43,9 @@ function SecretDialog({ secret }: { secret: string }) {
 
 function CreateDialog() {
     const store = useStore();
-    async function submit({ values: { name, role, days } }: Submission) {
-        const body = { name, role, expires_days: days ? Number(days) : undefined };
+    async function submit({ values: { name, role, days, never } }: Submission) {
+        const expiry = never ? { never_expires: true } : { expires_days: days ? Number(days) : undefined };
+        const body = { name, role, ...expiry };
         const { secret } = await store.request<NewToken>("POST", "/tokens", { body });
         store.show(<SecretDialog secret={secret} />);
         store.refresh();
@@ -57,13 +58,8 @@ function CreateDialog() {
                 label="Role"
                 options={ROLES.filter((role) => store.may(role, "any")).map((role) => [role, capitalized(role)])}
             />
-            <TextField
-                name="days"
-                label="Expires after (days)"
-                value="90"
-                hint="Leave it empty for a token that never expires."
-                isNumber
-            />
+            <TextField name="days" label="Expires after (days)" value="90" isNumber />
+            <CheckField name="never" label="Never expires" />
         </FormDialog>
     );
 }

@@ -77,9 +77,10 @@ bool caller_find_roles(struct caller *caller, const struct people *people, enum 
     return caller->best_role != ROLE_NONE;
 }
 
-bool caller_may_log_in(const struct caller *caller, const struct people *people)
+bool caller_may_log_in(const char *name, const struct people *people)
 {
-    return trusts_groups(people, caller->user);
+    return people->source == PEOPLE_CURRENT ||
+           (people->source != PEOPLE_UNKNOWN && account_is_root(name));
 }
 
 static bool identify(struct caller *caller, enum people_effort effort)

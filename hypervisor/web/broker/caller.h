@@ -17,7 +17,7 @@ bool caller_identify(struct caller *caller, const struct route *route);
 // Sets the roles and permissions, none above `most`, of the caller's user and ID. False if the
 // user is gone, disabled or has no role, or if the users are unknown.
 bool caller_find_roles(struct caller *caller, const struct people *people, enum role most);
-// Whether this node knows enough of the users to begin a session for the caller.
-bool caller_may_log_in(const struct caller *caller, const struct people *people);
+// Whether this node knows enough of the users to begin a session for that account (rule 110).
+bool caller_may_log_in(const char *name, const struct people *people);
 // Whether the caller could still make this request. Brings its permissions up to date.
 bool caller_is_still_allowed(struct request *request);

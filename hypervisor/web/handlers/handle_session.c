@@ -67,17 +67,20 @@ void handle_login(struct request *request)
     struct caller *caller = &request->caller;
     char name[USER_NAME_BYTES];
     PEOPLE(people);
+    const char *typed = fields_value(request->values, "user");
     people_store_read(&people, PEOPLE_ASK_HOSTS);
-    if (people.source == PEOPLE_UNKNOWN) {
+    people_find(&people, typed, name);
+    if (people.source == PEOPLE_DELAYED && !caller_may_log_in(name, &people))
+        people_store_read(&people, PEOPLE_WAIT); // so that load alone refuses nobody
+    // The first checks keep the answer from depending on the password. PAM may change the name.
+    if (!caller_may_log_in(name, &people)) {
         refuse_unchecked(request);
         return;
     }
-    // The first check keeps the answer from depending on the password. PAM may change the name.
-    const char *typed = fields_value(request->values, "user");
     if (!check_origin(request, &people, typed) || !login_check(request, typed, &people, 401) ||
         !check_origin(request, &people, caller->user))
         return;
-    if (!caller_may_log_in(caller, &people)) {
+    if (!caller_may_log_in(caller->user, &people)) {
         refuse_unchecked(request);
         return;
     }

@@ -2,9 +2,8 @@
 // Users and permissions on a node whose LUN hangs, or that lacks their volume.
 import assert from "node:assert/strict";
 import { testCase, waitFor } from "../lib/tap.ts";
-import { codeOf, presentStep } from "../lib/totp.ts";
 import { Client, password } from "./lib/client.ts";
-import { mount, on, OPERATOR, runDir, shell } from "./lib/cluster.ts";
+import { mount, on, runDir, shell } from "./lib/cluster.ts";
 import { PASSWORD, logIn, makeUser } from "./lib/people.ts";
 
 const admin = await Client.login("n1", "admin");
@@ -24,22 +23,19 @@ await testCase("a host that has only another volume does not begin a second file
     }
 });
 
-await testCase("while its LUN hangs, a node asks for codes and takes every permission for viewer", async () => {
-    const session = await makeUser(admin, "erin", { role: "operator", folder: "team" });
-    const { key } = (await session.expect(200, "POST", "/account/totp", { password: PASSWORD })).json;
-    await session.expect(200, "PUT", "/account/totp", { code: codeOf(key, (await presentStep()) - 1) });
-    await waitFor("n3, which has had no request, to copy the users", () => on("n3", "grep", "-c", key, "/var/lib/lunvm-web/people.json"));
+await testCase("while its LUN hangs, a node lets only root log in, and takes every permission for viewer", async () => {
+    await makeUser(admin, "erin", { role: "operator", folder: "team" });
+    const stalled = await logIn("n3", "erin");
+    const local = await Client.login("n3", "admin");
+    await shell('echo "root:$1" | chpasswd', PASSWORD);
     await shell("web_lun_stall n3");
-    let stalled: Client;
     try {
-        await waitFor("the stall", async () => (await (await Client.login("n3", "admin")).get("/status")).volumes[0].state !== "running");
-        await new Client("n3").refuses(401, /code/, "POST", "/session", { user: "erin", password: PASSWORD });
-        const code = codeOf(key, await presentStep());
-        stalled = await logIn("n3", "erin", { code });
-        await new Client("n3").refuses(401, /has been used/, "POST", "/session", { user: "erin", password: PASSWORD, code });
+        await waitFor("the stall", async () => (await local.get("/status")).volumes[0].state !== "running");
+        for (const [user, word] of [["erin", PASSWORD], ["erin", "wrong"], ["admin", await password("admin")]])
+            await new Client("n3").refuses(503, /cannot read the cluster's users/, "POST", "/session", { user, password: word });
+        assert.equal((await (await logIn("n3", "root")).get("/session")).role, "administrator");
         assert.deepEqual((await stalled.get("/session")).permissions, [{ role: "viewer", folder: "team", tag: null }]);
         await stalled.refuses(503, /cannot check the permissions/, "POST", "/vms/mine/start");
-        const local = await logIn("n3", "admin", { password: await password("admin") });
         await local.refuses(503, /cannot use/, "PUT", "/users/erin/permissions", { role: "viewer" });
     } finally {
         await shell("web_lun_resume n3");
@@ -49,7 +45,6 @@ await testCase("while its LUN hangs, a node asks for codes and takes every permi
 
 await testCase("while its LUN hangs, a node learns who has been disabled, and lets a group only view, fence and thaw", async () => {
     const local = await Client.login("n3", "admin");
-    await Client.login("n3", OPERATOR);
     const volume = `/volumes/${encodeURIComponent(mount)}`;
     await shell("web_lun_stall n3");
     try {
@@ -58,10 +53,7 @@ await testCase("while its LUN hangs, a node learns who has been disabled, and le
         await local.refuses(503, /cannot check the permissions/, "POST", "/hosts/n2/maintenance");
         await local.expect(202, "POST", `${volume}/thaw`);
         await local.expect(202, "POST", `${volume}/nodes/absent/fence`);
-        const disable = (name: string) => on("n1", "timeout", "100", "lunvm-web", "user", "disable", name);
-        await disable(OPERATOR);
-        await new Client("n3").refuses(403, /is disabled/, "POST", "/session", { user: OPERATOR, password: await password(OPERATOR) });
-        await disable("admin");
+        await on("n1", "timeout", "100", "lunvm-web", "user", "disable", "admin");
         await local.refuses(401, /session has ended/, "POST", `${volume}/nodes/absent/fence`);
     } finally {
         await shell("web_lun_resume n3");

@@ -53,14 +53,14 @@ await testCase("a volume that fills up fails an upload and an import, and nothin
     await admin.expect(201, "PUT", withPath("/files/content", `${folder}/late.iso`), randomBytes(32 * MIB));
 });
 
-await testCase("with a stalled LUN the status says so, logins and metrics work, and changes are refused", async () => {
+await testCase("with a stalled LUN the status says so, sessions and metrics work, and changes are refused", async () => {
     const token = Client.withToken("n3", await on("n1", "lunvm-web", "token", "create", "stall", "--role", "administrator"));
     const stream = await EventStream.open(token);
+    const session = await Client.login("n3", "admin");
     await shell("web_lun_stall n3");
     try {
         await stream.next("status", (status) => status.volumes[0].state === "stalled");
         const begin = Date.now();
-        const session = await Client.login("n3", "admin");
         assert.notEqual(await stateOf(session), "running");
         await session.refuses(503, /cannot use/, "POST", "/vms/spare/start");
         await session.refuses(503, /cannot use/, "GET", withPath("/files", mount));

@@ -198,7 +198,7 @@ static void record_closure(const struct cib *cib, const char *host)
 {
     const char *old = cib_get_transient(cib, host, RESOURCE_CLOSED);
     const char *closed = host_shutdown_has_begun()  ? "is shutting down"
-                         : maintenance_is_set(host) ? "is in maintenance mode"
+                         : maintenance_is_set(host) ? RESOURCE_CLOSED_FOR_MAINTENANCE
                                                     : "";
     TEXT(ignored, 1); // the next round finds the old value and tries again
     if (strcmp(old != NULL ? old : "", closed) != 0)

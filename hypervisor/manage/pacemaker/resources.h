@@ -27,6 +27,8 @@ struct paths;
 #define RESOURCE_RULES    "lunvm-rules" // see ha_rules_sign
 #define RESOURCE_MOVED    "lunvm-moved" // when its directory last changed, in seconds since 1970
 
+#define RESOURCE_CLOSED_FOR_MAINTENANCE "is in maintenance mode" // a value of RESOURCE_CLOSED
+
 #define RESOURCE_AT            "lunvm-at-" // + id: a node attribute; the VM has been put there
 #define RESOURCE_AT_SCORE      "200000"
 // Meta attributes of a VM with a standby, which that host records: its name, and the bytes.

@@ -195,7 +195,20 @@ static bool enter(struct maintenance *work, struct text *why)
 
 // --- leave ---------------------------------------------------------------------------------------
 
-// Pacemaker has yet to start a volume's resource there, which sets the attribute.
+// The host's watcher would take the attribute back only in its next round. It may also be setting
+// it just now, so this is repeated until the configuration shows its effect.
+static bool reopen(const struct cib *cib, const char *host)
+{
+    const char *closed = cib_get_transient(cib, host, RESOURCE_CLOSED);
+    TEXT(ignored, 1); // the caller tries again, and reports the delay
+    if (closed == NULL || strcmp(closed, RESOURCE_CLOSED_FOR_MAINTENANCE) != 0)
+        return false;
+    cib_set_transient(host, RESOURCE_CLOSED, NULL, &ignored);
+    return true;
+}
+
+// Pacemaker has yet to learn that the host is open, or to start a volume's resource there, which
+// sets the attribute.
 static bool is_joining(const char *host)
 {
     CLEANUP_CIB struct cib cib = {.root = NULL};
@@ -203,6 +216,8 @@ static bool is_joining(const char *host)
     TEXT(ignored, 1); // a Pacemaker that has just stopped moves no VM
     if (!cib_read(&cib, &ignored) || !resources_are_enabled(&cib) || !cib_node_is_up(&cib, host))
         return false;
+    if (reopen(&cib, host))
+        return true;
     resources_list_volumes(&cib, &volumes);
     for (size_t i = 0; i < volumes.count; i++) {
         char attribute[RESOURCE_ID_BYTES];
@@ -225,7 +240,7 @@ static void await_volumes(const struct maintenance *work)
     while (work->cib.root != NULL && is_joining(host_name(work))) {
         if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms) {
             remark_problem(work->remarks,
-                           "Pacemaker has not yet started all volumes on %s; see `lunvm ha status` "
+                           "Pacemaker is not yet ready for VMs on %s; see `lunvm ha status` "
                            "before you migrate a VM there",
                            host_name(work));
             return;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/guest_files/appliance.h"
 
+#include <fcntl.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/restic/private_mount.h"
 #include "hypervisor/vm/jail.h"
@@ -49,7 +51,7 @@ static bool serve_disks(struct appliance *appliance, const char *place, const ch
     if (appliance->disks == NULL)
         return false;
     return (unshare(CLONE_NEWNS) == 0 && mount(scratch.path, SCRATCH, NULL, MS_BIND, NULL) == 0 &&
-            chdir("/") == 0 && unsetenv("TMPDIR") == 0) ||
+            chdir("/") == 0 && unsetenv("TMPDIR") == 0 && unsetenv("XDG_RUNTIME_DIR") == 0) ||
            fail_to_prepare(why);
 }
 
@@ -128,6 +130,14 @@ static bool add_built_file(const char *name)
            mount(from.bytes, to.bytes, NULL, MS_BIND, NULL) == 0;
 }
 
+// The lock is supermin's, so all three are of one build.
+static bool add_built_files(void)
+{
+    CLEANUP_CLOSE int lock = open(CACHE "/lock", O_WRONLY | O_CLOEXEC);
+    return lock >= 0 && lockf(lock, F_LOCK, 0) == 0 && add_built_file("kernel") &&
+           add_built_file("initrd") && add_built_file("root");
+}
+
 static bool add_scratch(const struct appliance *appliance)
 {
     for (unsigned i = 0; i < appliance->disks->count; i++) {
@@ -149,7 +159,7 @@ static bool furnish(const struct jail *jail)
            jail_add_device(jail, "/dev/urandom") &&
            (jail_add_device(jail, "/dev/kvm") || errno == ENOENT) && add_scratch(jail->context) &&
            mkdir("." FIXED, 0755) == 0 && mknod("." FIXED "/README.fixed", S_IFREG, 0) == 0 &&
-           add_built_file("kernel") && add_built_file("initrd") && add_built_file("root");
+           add_built_files();
 }
 
 bool appliance_start(struct appliance *appliance, struct text *why)

@@ -2,11 +2,13 @@
 // What a guest could reach that has broken out into the compact engine's process.
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/if_tun.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
@@ -112,6 +114,19 @@ static void test_it_reaches_no_other_socket(void **state)
     assert_false(has_caller(FOREIGN));
 }
 
+// A request that passes the filter meets the invalid descriptor.
+static bool types_nothing(void)
+{
+    return ioctl(-1, TIOCSTI, "x") != 0 && errno == EPERM && ioctl(-1, TUNSETOFFLOAD, 0) != 0 &&
+           errno == EBADF;
+}
+
+static void test_it_cannot_type_into_a_terminal(void **state)
+{
+    (void)state;
+    assert_confined(types_nothing);
+}
+
 #if CONFINEMENT_HAS_JAIL
 // The filter must allow both calls, so only the jail stops these.
 static bool reaches_no_process(void)
@@ -138,6 +153,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_reaches_its_own_disks),
         cmocka_unit_test(test_it_reaches_no_other_socket),
+        cmocka_unit_test(test_it_cannot_type_into_a_terminal),
 #if CONFINEMENT_HAS_JAIL
         cmocka_unit_test(test_root_is_jailed),
 #endif

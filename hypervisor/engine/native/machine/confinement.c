@@ -22,13 +22,15 @@ struct row {
     uint64_t mask, value;
 };
 
-enum { IOCTL_GROUP = 0xff00, KVM = 0xae00, VHOST = 0xaf00, TERMINAL_AND_TAP = 'T' << 8 };
+enum { IOCTL_GROUP = 0xff00, KVM = 0xae00, VHOST = 0xaf00 };
+// Tap devices share their group with terminals, into which TIOCSTI could type.
+enum { TAP_MASK = 0xffc0, TAP = 'T' << 8 | 0xc0 };
 
 static const struct row rows[] = {
     // the guest, its consoles, wake-ups
     {SCMP_SYS(ioctl), 1, IOCTL_GROUP, KVM},
     {SCMP_SYS(ioctl), 1, IOCTL_GROUP, VHOST},
-    {SCMP_SYS(ioctl), 1, IOCTL_GROUP, TERMINAL_AND_TAP},
+    {SCMP_SYS(ioctl), 1, TAP_MASK, TAP},
     {SCMP_SYS(read), 0, 0, 0},
     {SCMP_SYS(write), 0, 0, 0},
     {SCMP_SYS(poll), 0, 0, 0},

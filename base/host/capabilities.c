@@ -2,10 +2,14 @@
 #include "base/host/capabilities.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/capability.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "base/cleanup.h"
 
 enum { CAPABILITIES = 64 };
 
@@ -26,4 +30,12 @@ int capabilities_keep(uint64_t kept)
         sets[i].inheritable = 0;
     }
     return syscall(SYS_capset, &header, sets) == 0 ? 0 : -errno;
+}
+
+bool capabilities_is_real_root(void)
+{
+    char map[64] = "";
+    CLEANUP_CLOSE int file = open("/proc/self/uid_map", O_RDONLY | O_CLOEXEC);
+    return geteuid() == 0 && file >= 0 && read(file, map, sizeof(map) - 1) > 0 &&
+           strstr(map, " 4294967295\n") != NULL;
 }

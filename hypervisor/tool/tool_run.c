@@ -133,7 +133,7 @@ static const struct cli_option run_options[] = {
      .help = "Connect /dev/virtio-ports/NAME in the guest to this UNIX socket"},
     {.name = "no-reset", .help = "Exit when the guest resets"},
     {.name = "unconfined",
-     .help = "Let the VM's process keep its capabilities and make any system call"},
+     .help = "Let the VM's process keep its user, its capabilities and all system calls"},
     {0},
 };
 

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/capabilities.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/bridge.h"
@@ -189,22 +190,13 @@ static bool open_held(struct card_files *files, const struct card_options *card,
 
 // --- passt ---------------------------------------------------------------------------------------
 
-// Not only in a user namespace, which may have no other user.
-static bool is_real_root(void)
-{
-    char map[64] = "";
-    CLEANUP_CLOSE int file = open("/proc/self/uid_map", O_RDONLY | O_CLOEXEC);
-    return geteuid() == 0 && file >= 0 && read(file, map, sizeof(map) - 1) > 0 &&
-           strstr(map, " 4294967295\n") != NULL;
-}
-
 // It goes into the background when it is ready, and has said on standard error why if it is not.
 static bool start_passt(int socket, unsigned mtu)
 {
     TEXT(size, 12);
     text_add(&size, "%u", mtu != 0 ? mtu : ETH_DATA_LEN);
     // passt would look up "nobody", which its AppArmor profile in Debian 12 forbids.
-    const char *user = is_real_root() ? "--runas=65534:65534" : NULL;
+    const char *user = capabilities_is_real_root() ? "--runas=65534:65534" : NULL;
     const char *const arguments[] = {"passt",    "--fd",        "3",  "--quiet", "--mtu",
                                      size.bytes, "--no-map-gw", user, NULL};
     posix_spawn_file_actions_t files;

@@ -105,7 +105,7 @@ int confinement_enter(void)
     if (filter == NULL)
         return -ENOMEM;
     const struct jail jail = {.user = jail_user_of(getppid())};
-    int result = geteuid() == 0 && CONFINEMENT_HAS_JAIL ? -jail_enter(&jail) : 0;
+    int result = capabilities_is_real_root() && CONFINEMENT_HAS_JAIL ? -jail_enter(&jail) : 0;
     if (result == 0)
         result = capabilities_keep(0);
     if (result == 0)

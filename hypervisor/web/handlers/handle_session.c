@@ -47,7 +47,8 @@ static void begin_session(struct request *request)
 static void refuse_unchecked(struct request *request)
 {
     request_refuse(request, 503,
-                   "this node cannot read the cluster's users; log in on another, or run `lunvm "
+                   "this node cannot read the cluster's users; log in on another, or as root "
+                   "through `ssh -L`, or run `lunvm "
                    "settings show` and `lunvm-web user list` here");
 }
 

@@ -38,7 +38,7 @@ FUZZ_ahci         := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard $(NATIVE
 FUZZ_TARGETS      += e1000 virtio_net
 FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard $(NATIVE)/devices/net/e1000*.c) \
                      $(addprefix $(NATIVE)/devices/,device_state.c pci/pci.c)
-FUZZ_virtio_net   := $(FUZZ_device) base/escape.c base/json.c base/host/paths.c $(wildcard $(NATIVE)/devices/net/*.c) \
+FUZZ_virtio_net   := $(FUZZ_device) base/escape.c base/json.c base/host/capabilities.c base/host/paths.c $(wildcard $(NATIVE)/devices/net/*.c) \
                      $(NATIVE)/devices/vhost/vhost_kernel.c hypervisor/vm/log/vm_log.c \
                      $(addprefix hypervisor/vm/hardware/,bridge.c card.c netlink.c)
 

@@ -16,6 +16,7 @@
 
 #define CACHES          "/var/cache/lunvm"
 #define CACHE           CACHES "/appliance"
+#define LOCK            CACHE "/lock"
 #define BUILT           CACHE "/built"
 #define FIXED           "/appliance"        // in the jail
 #define SCRATCH         "/tmp"              // there too; libguestfs puts its sockets into it
@@ -88,9 +89,10 @@ static bool build(const struct appliance *appliance, struct text *why)
         .output = CHILD_NOTHING, .errors = CHILD_CAPTURED, .prepare = set_umask};
     TEXT(inputs, PATH_MAX);
     text_add(&inputs, "%s/supermin.d", appliance->calls.get_path(appliance->handle));
+    const char *lock = LOCK, *built = BUILT;
     const char *const *arguments =
-        CHILD_ARGUMENTS("supermin", "--build", "--if-newer", "--lock", CACHE "/lock",
-                        "--copy-kernel", "--format", "ext2", inputs.bytes, "-o", BUILT);
+        CHILD_ARGUMENTS("supermin", "--build", "--if-newer", "--lock", lock, "--copy-kernel",
+                        "--format", "ext2", inputs.bytes, "-o", built);
     if (!make_folder(CACHES) || !make_folder(CACHE) ||
         child_start(&child, arguments, &options) != 0)
         return fail_to_prepare(why);
@@ -133,7 +135,7 @@ static bool add_built_file(const char *name)
 // The lock is supermin's, so all three are of one build.
 static bool add_built_files(void)
 {
-    CLEANUP_CLOSE int lock = open(CACHE "/lock", O_WRONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int lock = open(LOCK, O_WRONLY | O_CLOEXEC);
     return lock >= 0 && lockf(lock, F_LOCK, 0) == 0 && add_built_file("kernel") &&
            add_built_file("initrd") && add_built_file("root");
 }

@@ -211,7 +211,6 @@ void cpu_features_withhold(struct cpu_features *features)
         cpu_features_remove(features, "gds_no its_no");
     if (!cpu_features_are_of_amd(features))
         return;
-    cpu_features_drop_aliases(features);
     cpu_features_remove(features, "arch_capabilities");
     for (unsigned i = 0; i < CPU_FEATURE_WORDS; i++) {
         if (cpu_words[i].function == CPU_WORD_CAPABILITIES)

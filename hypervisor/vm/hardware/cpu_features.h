@@ -23,6 +23,7 @@ bool cpu_features_are_of_amd(const struct cpu_features *features);
 // Removes what no VM of hardware level 2 gets.
 void cpu_features_withhold(struct cpu_features *features);
 // On AMD: removes Intel's name of each speculation control that the set has under AMD's name too.
+// Hosts' records and baselines keep both, since release 0.4.0 compares them name by name.
 void cpu_features_drop_aliases(struct cpu_features *features);
 
 bool cpu_features_have(const struct cpu_features *features, const char *names); // all of them

@@ -156,6 +156,7 @@ bool cpu_leaves_select(struct processor_model *model, const struct hardware *har
         confine_to(model, &baseline);
     }
     cpu_features_withhold(&features);
+    cpu_features_drop_aliases(&features);
     if (!hardware->has_nested)
         cpu_features_remove(&features, cpu_features_nested);
     if (!hardware->has_pmu)

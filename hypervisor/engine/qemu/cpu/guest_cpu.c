@@ -64,6 +64,7 @@ bool guest_cpu_choose(struct guest_cpu *cpu, const struct host_cpu *host,
     if (has_baseline)
         impose(&cpu->features, baseline);
     cpu_features_withhold(&cpu->features);
+    cpu_features_drop_aliases(&cpu->features);
     feature_names_keep_known(&cpu->features);
     if (!hardware->has_nested)
         remove_nested(&cpu->features);

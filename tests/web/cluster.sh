@@ -72,7 +72,8 @@ _web_private_files() {
     _web_overlay /var/lib
     echo "$hosts" > /etc/hosts
     . "$REPOSITORY/tests/lib/hide-libvirt.sh"
-    mkdir -p /var/lib/lunvm-web
+    mkdir -p /var/lib/lunvm{,-web}
+    mount -t tmpfs -o mode=0755 lunfs-test /var/lib/lunvm # or `lunvm host start` would restore the VMs of the host
     install -m 644 "$REPOSITORY/hypervisor/system/lunvm-web.pam" /etc/pam.d/lunvm-web
 }
 

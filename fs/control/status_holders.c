@@ -157,6 +157,8 @@ static void add_processes(const struct holders *holders, struct json_object *res
         json_add_number(row, "pid", process->pid);
         json_add_text(row, "command", process->command);
         json_add_text(row, "guest", process->guest);
+        if (process->guest_pid != 0)
+            json_add_number(row, "guest_pid", process->guest_pid);
         json_add_number(row, "cpu_ms", process->cpu_ms);
         json_add_number(row, "memory_bytes", process->memory_bytes);
     }

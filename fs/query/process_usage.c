@@ -6,8 +6,10 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/jail_user.h"
 #include "base/memory.h"
 #include "base/runtime/environment.h"
 #include "base/text.h"
@@ -106,19 +108,30 @@ static bool is_qemu(const char *command)
            strcmp(command, "qemu-kvm") == 0 || strcmp(command, "kvm") == 0;
 }
 
-// On lunvm's QEMU engine the client of an export is a relay, and the guest runs in its sibling.
-static void add_sibling_qemu(struct process_usage *relay, char buffer[FILE_BYTES_MAX])
+static bool is_jailed_by(uint32_t supervisor, uint32_t pid)
+{
+    char path[32];
+    struct stat folder;
+    snprintf(path, sizeof(path), "/proc/%u", pid);
+    return stat(path, &folder) == 0 && folder.st_uid == jail_user_of((pid_t)supervisor);
+}
+
+// lunvm's client of an export is the VM's supervisor or its driver of QEMU, and the guest runs in
+// another child of the supervisor.
+static void add_jailed_guest(struct process_usage *client, uint32_t supervisor,
+                             char buffer[FILE_BYTES_MAX])
 {
     char name[32], children[256], *rest = children;
-    snprintf(name, sizeof(name), "task/%u/children", relay->parent);
-    read_file(relay->parent, name, buffer);
+    snprintf(name, sizeof(name), "task/%u/children", supervisor);
+    read_file(supervisor, name, buffer);
     text_copy(children, sizeof(children), buffer);
-    for (struct process_usage qemu; (qemu.pid = (uint32_t)strtoul(rest, &rest, 10)) != 0;) {
-        read_file(qemu.pid, "stat", buffer);
-        if (!process_usage_parse_stat(&qemu, buffer) || !is_qemu(qemu.command))
+    for (struct process_usage child; (child.pid = (uint32_t)strtoul(rest, &rest, 10)) != 0;) {
+        read_file(child.pid, "stat", buffer);
+        if (!is_jailed_by(supervisor, child.pid) || !process_usage_parse_stat(&child, buffer))
             continue;
-        relay->cpu_ms += qemu.cpu_ms;
-        relay->memory_bytes += qemu.memory_bytes;
+        client->guest_pid = child.pid;
+        client->cpu_ms += child.cpu_ms;
+        client->memory_bytes += child.memory_bytes;
     }
 }
 
@@ -139,7 +152,9 @@ static void *run_job(void *argument)
             process_usage_parse_guest(process, job->buffer,
                                       read_file(process->pid, "cmdline", job->buffer));
         if (process->is_known && strcmp(process->command, "lunvm-qemu") == 0)
-            add_sibling_qemu(process, job->buffer);
+            add_jailed_guest(process, process->parent, job->buffer);
+        if (process->is_known && strcmp(process->command, "lunvm") == 0)
+            add_jailed_guest(process, process->pid, job->buffer);
         atomic_store(&job->done_count, i + 1);
     }
     process_reader_free(job->reader);

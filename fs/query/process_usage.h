@@ -15,9 +15,9 @@ struct process_usage {
     bool is_known; // the members below are
     uint32_t parent;
     char command[16];
-    char guest[128]; // of QEMU: the value of -name, or "qemu-PID"; else empty
-    // The driver of lunvm's QEMU engine includes its QEMU in these two.
-    uint64_t cpu_ms; // user and system time of all threads
+    char guest[128];    // of QEMU: the value of -name, or "qemu-PID"; else empty
+    uint32_t guest_pid; // of lunvm: the process that runs its guest, which the next two include
+    uint64_t cpu_ms;    // user and system time of all threads
     uint64_t memory_bytes;
 };
 

@@ -17,11 +17,6 @@
 
 enum { NAMESPACES = CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWUTS };
 
-uid_t jail_user_of(pid_t owner)
-{
-    return 0x70000000U + (uid_t)owner;
-}
-
 // The C library does not know of the new process, so these functions make only system calls. They
 // return false with errno.
 

@@ -5,7 +5,8 @@
 #pragma once
 
 #include <stdbool.h>
-#include <sys/types.h>
+
+#include "base/host/jail_user.h"
 
 enum { JAIL_FIRST_FILE = 3, JAIL_FILES_MAX = 256 };
 
@@ -22,10 +23,6 @@ struct jail {
     bool (*furnish)(const struct jail *jail);
     const void *context;
 };
-
-// A user whom only the jails of this process have. Neither Debian nor systemd gives out such
-// numbers.
-uid_t jail_user_of(pid_t owner);
 
 // 0 when the program runs, or an errno. The kernel sets *pid as soon as there is a process to wait
 // for, also one that fails.

@@ -203,6 +203,8 @@ static void add_vm(struct json_object *rows, const struct span *span, struct jso
     set_traffic(row, span, &traffic);
     copy(row, "vm", first, "vm");
     copy(row, "pid", first, "pid");
+    if (json_number(process, "guest_pid") != 0)
+        copy(row, "pid", process, "guest_pid");
     copy(row, "memory_bytes", process, "memory_bytes");
     json_add_number(row, "disks", json_length(disks));
     if (process != NULL && old_process != NULL)

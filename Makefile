@@ -107,10 +107,15 @@ $(BUILD)/%.o: %.c
 	@$(check_compiler)echo "  CC      $<"
 	@$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 
-.PHONY: all tests unit-programs test-helpers clean format
+.PHONY: all tests unit-programs outward-unit-programs test-helpers clean format
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
 tests: all $(addprefix $(BUILD)/,$(TEST_PROGRAMS))
 unit-programs: $(addprefix $(BUILD)/,$(UNIT_TESTS))
+# Those that depend on the distribution's libraries or on the kernel, and not only on the compiler.
+outward := $(addprefix tests/unit/,$(addsuffix /%,base hypervisor vhd fs/control fs/export fs/fuse fs/guard fs/query fs/tool))
+outward_unit_tests := $(foreach test,$(UNIT_TESTS),$(if $(filter $(outward),$(firstword $($(test)_SOURCES))),$(BUILD)/$(test)))
+outward-unit-programs: $(outward_unit_tests)
+	@printf '%s\n' $^ > $(BUILD)/outward-unit-tests
 # What the test scripts run beside the product.
 test-helpers: $(addprefix $(BUILD)/,$(filter-out $(UNIT_TESTS) %-sim tests/fuzz-%,$(TEST_PROGRAMS)))
 

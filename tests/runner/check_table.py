@@ -10,9 +10,8 @@ import results
 import table
 import work
 
-# On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 15.
-# Its host can be a quarter slower than the table's.
-MINUTES_MAX = {"check": 10, "ci": 37, "release": 120}
+# On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 16.
+MINUTES_MAX = {"check": 10, "ci": 37, "release": 130}
 
 
 def scripts_in_no_part(parts):

@@ -131,7 +131,7 @@ await browserCase("a token is created, copied, used and revoked", async (user) =
     await user.follow("Tokens");
     await user.click("Create token");
     assert.deepEqual(await user.dialog.getByRole("option").allTextContents(), ["Viewer", "Operator"]);
-    await user.fill({ Name: "scraper", Role: "operator", "Expires after (days)": "" });
+    await user.fill({ Name: "scraper", Role: "operator", "Never expires": true });
     await user.click("Create", user.dialog);
     await user.click("Copy", user.dialog);
     await user.see("has been copied");

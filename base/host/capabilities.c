@@ -36,6 +36,6 @@ bool capabilities_is_real_root(void)
 {
     char map[64] = "";
     CLEANUP_CLOSE int file = open("/proc/self/uid_map", O_RDONLY | O_CLOEXEC);
-    return geteuid() == 0 && file >= 0 && read(file, map, sizeof(map) - 1) > 0 &&
-           strstr(map, " 4294967295\n") != NULL;
+    bool is_known = file >= 0 && read(file, map, sizeof(map) - 1) > 0;
+    return geteuid() == 0 && (!is_known || strstr(map, " 4294967295\n") != NULL);
 }

@@ -48,8 +48,7 @@ static void refuse_unchecked(struct request *request)
 {
     request_refuse(request, 503,
                    "this node cannot read the cluster's users; log in on another, or as root "
-                   "through `ssh -L`, or run `lunvm "
-                   "settings show` and `lunvm-web user list` here");
+                   "through `ssh -L`, or run `lunvm settings show` and `lunvm-web user list` here");
 }
 
 // root's password is meant for the host's own keyboard, and sshd refuses it from the network too.

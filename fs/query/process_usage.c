@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
-#include "base/host/jail_user.h"
+#include "base/host/capabilities.h"
 #include "base/memory.h"
 #include "base/runtime/environment.h"
 #include "base/text.h"

@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "base/host/jail_user.h"
+#include "base/host/capabilities.h"
 
 enum { JAIL_FIRST_FILE = 3, JAIL_FILES_MAX = 256 };
 

@@ -182,10 +182,18 @@ static bool take(struct record *record, const char *id, struct text *why)
            record_find(record, &token_records, id, why);
 }
 
-static bool note_revocation(const char *id, struct text *why)
+// A failure, as on a full volume, must not keep the token valid.
+static void note_revocation(const char *id)
 {
     RECORD(record);
-    return record_take(&record, &revocation_records, id, true, why) && record_save(&record, why);
+    TEXT(why, STORE_WHY_BYTES);
+    TEXT(sentence, EVENT_MESSAGE_BYTES);
+    if (record_take(&record, &revocation_records, id, true, &why) && record_save(&record, &why))
+        return;
+    text_add(&sentence, "A restore of the settings may bring back the revoked token %s: %s", id,
+             why.bytes);
+    event_post(NULL, &(struct event_post){
+                         .kind = "web.token", .message = sentence.bytes, .level = EVENT_WARNING});
 }
 
 int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
@@ -206,8 +214,7 @@ int token_revoke(const char *id, const struct caller *caller, struct json_object
                  role_name(caller->best_role));
         return 403;
     }
-    TEXT(ignored, 1); // a full volume or an earlier attempt must not keep the token valid
-    note_revocation(id, &ignored);
+    note_revocation(id);
     if (!record_remove(&record, why))
         return status_of(why);
     forget_copy(id);

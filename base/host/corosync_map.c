@@ -9,7 +9,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/memory.h"
 #include "base/text.h"
+
+#define NODE_PREFIX "nodelist.node."
 
 bool corosync_map_string(cmap_handle_t cmap, const char *name, char *text, size_t bytes)
 {
@@ -97,34 +100,113 @@ static uint32_t generate_id(cmap_handle_t cmap, const char *host)
     return has_value(cmap, "totem.clear_node_high_bit", "yes") ? id & INT32_MAX : id;
 }
 
-uint32_t corosync_map_node_id(cmap_handle_t cmap, uint32_t position)
+static size_t nodes_bytes(unsigned count)
 {
-    char host[NI_MAXHOST];
-    uint32_t id = 0;
-    TEXT(id_key, CMAP_KEYNAME_MAXLEN);
-    TEXT(host_key, CMAP_KEYNAME_MAXLEN);
-    text_add(&id_key, "nodelist.node.%u.nodeid", position);
-    text_add(&host_key, "nodelist.node.%u.ring0_addr", position);
-    if (cmap_get_uint32(cmap, id_key.bytes, &id) == CS_OK && id != 0)
-        return id;
-    return corosync_map_string(cmap, host_key.bytes, host, sizeof(host)) ? generate_id(cmap, host)
-                                                                         : 0;
+    return sizeof(struct corosync_nodes) + count * sizeof(struct corosync_node);
 }
 
-uint32_t corosync_map_own_id(cmap_handle_t cmap)
+static struct corosync_node *node_at(struct corosync_nodes **nodes, unsigned position)
 {
-    uint32_t id = 0;
-    return cmap_get_uint32(cmap, "runtime.votequorum.this_node_id", &id) == CS_OK ? id : 0;
-}
-
-bool corosync_map_own_position(cmap_handle_t cmap, uint32_t *position)
-{
-    uint32_t own = corosync_map_own_id(cmap);
-    for (uint32_t at = 0; own != 0 && at < COROSYNC_POSITIONS_MAX; at++) {
-        if (corosync_map_node_id(cmap, at) == own) {
-            *position = at;
-            return true;
-        }
+    size_t before = nodes_bytes((*nodes)->count), after = nodes_bytes(position + 1);
+    if (after > before) {
+        *nodes = memory_resize(*nodes, 1, after);
+        memset((char *)*nodes + before, 0, after - before);
+        (*nodes)->count = position + 1;
     }
-    return false;
+    return &(*nodes)->each[position];
+}
+
+static cs_error_t read_entry(cmap_handle_t cmap, const char *key, struct corosync_nodes **nodes)
+{
+    enum { POSITIONS_MAX = 384 }; // PROCESSOR_COUNT_MAX
+    CLEANUP_FREE char *value = NULL;
+    char *field;
+    unsigned long position = strtoul(key + strlen(NODE_PREFIX), &field, 10);
+    if (position >= POSITIONS_MAX)
+        return CS_ERR_TOO_BIG;
+    struct corosync_node *node = node_at(nodes, (unsigned)position);
+    if (strcmp(field, ".nodeid") == 0)
+        return cmap_get_uint32(cmap, key, &node->id);
+    char *place = strcmp(field, ".name") == 0 ? node->name : NULL;
+    for (unsigned link = 0; link < COROSYNC_LINKS_MAX; link++) {
+        TEXT(wanted, 16);
+        text_add(&wanted, ".ring%u_addr", link);
+        place = strcmp(field, wanted.bytes) == 0 ? node->addresses[link] : place;
+    }
+    cs_error_t result = place != NULL ? cmap_get_string(cmap, key, &value) : CS_OK;
+    if (value != NULL)
+        text_copy(place, COROSYNC_TEXT_BYTES, value);
+    return result;
+}
+
+// Each node is at its position, and some positions may be empty.
+static cs_error_t read_positions(cmap_handle_t cmap, struct corosync_nodes **nodes)
+{
+    char key[CMAP_KEYNAME_MAXLEN + 1];
+    cmap_iter_handle_t iterator;
+    *nodes = memory_new(nodes_bytes(0));
+    cs_error_t result = cmap_iter_init(cmap, NODE_PREFIX, &iterator);
+    if (result != CS_OK)
+        return result;
+    while (result == CS_OK && (result = cmap_iter_next(cmap, iterator, key, NULL, NULL)) == CS_OK)
+        result = read_entry(cmap, key, nodes);
+    cmap_iter_finalize(cmap, iterator);
+    return result == CS_ERR_NO_SECTIONS ? CS_OK : result;
+}
+
+// A reload between two calls can delete an entry, or move a node to another position.
+static cs_error_t read_settled(cmap_handle_t cmap, struct corosync_nodes **nodes)
+{
+    enum { READS_MAX = 8 };
+    cs_error_t result = read_positions(cmap, nodes);
+    for (int i = 1; i < READS_MAX && (result == CS_OK || result == CS_ERR_NOT_EXIST); i++) {
+        CLEANUP_FREE struct corosync_nodes *before = *nodes;
+        bool was_whole = result == CS_OK;
+        result = read_positions(cmap, nodes);
+        if (was_whole && result == CS_OK && before->count == (*nodes)->count &&
+            memcmp(before, *nodes, nodes_bytes(before->count)) == 0)
+            return CS_OK;
+    }
+    return result == CS_OK || result == CS_ERR_NOT_EXIST ? CS_ERR_TRY_AGAIN : result;
+}
+
+// corosync's own nodelist.local_node_pos is gone after a reload that it has refused.
+struct corosync_nodes *corosync_map_read_nodes(cmap_handle_t cmap, cs_error_t *error)
+{
+    struct corosync_nodes *nodes;
+    uint32_t own = 0;
+    unsigned count = 0;
+    *error = read_settled(cmap, &nodes);
+    if (*error == CS_OK)
+        *error = cmap_get_uint32(cmap, "runtime.votequorum.this_node_id", &own);
+    if (*error != CS_OK && *error != CS_ERR_NOT_EXIST) {
+        free(nodes);
+        return NULL;
+    }
+    *error = CS_OK;
+    for (struct corosync_node *node = nodes->each; node < nodes->each + nodes->count; node++) {
+        if (node->id == 0 && node->addresses[0][0] != '\0')
+            node->id = generate_id(cmap, node->addresses[0]);
+        if (*corosync_node_label(node) != '\0')
+            nodes->each[count++] = *node;
+    }
+    nodes->count = count;
+    while (nodes->own < count && (own == 0 || nodes->each[nodes->own].id != own))
+        nodes->own++;
+    return nodes;
+}
+
+const char *corosync_node_label(const struct corosync_node *node)
+{
+    const char *label = node->name;
+    for (unsigned link = 0; *label == '\0' && link < COROSYNC_LINKS_MAX; link++)
+        label = node->addresses[link];
+    return label;
+}
+
+bool corosync_map_has_joined(cmap_handle_t cmap, uint32_t node_id)
+{
+    TEXT(key, CMAP_KEYNAME_MAXLEN);
+    text_add(&key, "runtime.members.%u.status", node_id);
+    return has_value(cmap, key.bytes, "joined");
 }

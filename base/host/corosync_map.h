@@ -11,7 +11,7 @@
 
 struct text;
 
-enum { COROSYNC_KEY_BYTES_MAX = 4096, COROSYNC_LINKS_MAX = 8, COROSYNC_POSITIONS_MAX = 256 };
+enum { COROSYNC_KEY_BYTES_MAX = 4096, COROSYNC_LINKS_MAX = 8, COROSYNC_TEXT_BYTES = 256 };
 
 // False if the entry is missing or is not a string; `text` is then unchanged.
 bool corosync_map_string(cmap_handle_t cmap, const char *name, char *text, size_t bytes);
@@ -23,12 +23,21 @@ size_t corosync_map_key(cmap_handle_t cmap, uint8_t key[COROSYNC_KEY_BYTES_MAX],
 // Resolves a ringN_addr value in the address family that totem.ip_version selects. The port is 0.
 bool corosync_map_resolve(cmap_handle_t cmap, const char *host, struct sockaddr_storage *address);
 
-// The ID at a position of the node list, which corosync generates from ring0_addr for a node
-// without one. 0: there is no node. A node that was removed may leave such a gap.
-uint32_t corosync_map_node_id(cmap_handle_t cmap, uint32_t position);
+struct corosync_node {
+    uint32_t id;
+    char name[COROSYNC_TEXT_BYTES];                          // empty if it has none
+    char addresses[COROSYNC_LINKS_MAX][COROSYNC_TEXT_BYTES]; // or host names; any may be empty
+};
 
-// This node's ID; 0 if it cannot be read, as without the votequorum service.
-uint32_t corosync_map_own_id(cmap_handle_t cmap);
-// The position of that ID. corosync's own nodelist.local_node_pos is gone after a reload that it
-// has refused. False if it is unknown.
-bool corosync_map_own_position(cmap_handle_t cmap, uint32_t *position);
+struct corosync_nodes {
+    unsigned count;
+    unsigned own; // `count` if this node is not listed, or corosync has no votequorum service
+    struct corosync_node each[];
+};
+
+// The node list as it was at one moment. The caller frees it. NULL, and corosync's code in
+// `*error`, if any part cannot be read.
+struct corosync_nodes *corosync_map_read_nodes(cmap_handle_t cmap, cs_error_t *error);
+// Its name, or else its first address.
+const char *corosync_node_label(const struct corosync_node *node);
+bool corosync_map_has_joined(cmap_handle_t cmap, uint32_t node_id);

@@ -4,10 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/corosync_map.h"
 #include "base/text.h"
-
-enum { KEY_BYTES = 64 };
 
 // What a name means in the node list.
 enum meaning { MEANS_NONE, MEANS_OWN, MEANS_OTHER };
@@ -20,32 +19,23 @@ bool node_name_is_similar(const char *one, const char *other)
     return strcspn(other, ".") == length && strncmp(one, other, length) == 0;
 }
 
-static bool read_name(cmap_handle_t cmap, unsigned index, char name[HOST_NAME_MAX + 1])
-{
-    TEXT(named, KEY_BYTES);
-    TEXT(addressed, KEY_BYTES);
-    text_add(&named, "nodelist.node.%u.name", index);
-    text_add(&addressed, "nodelist.node.%u.ring0_addr", index);
-    return corosync_map_string(cmap, named.bytes, name, HOST_NAME_MAX + 1) ||
-           corosync_map_string(cmap, addressed.bytes, name, HOST_NAME_MAX + 1);
-}
-
 // `own` gets this node's name if there is one.
 static enum meaning look_up(const char *name, char own[HOST_NAME_MAX + 1])
 {
-    char other[HOST_NAME_MAX + 1];
-    enum meaning meaning = MEANS_NONE;
     cmap_handle_t cmap;
-    uint32_t position;
+    cs_error_t error;
     if (cmap_initialize(&cmap) != CS_OK)
         return MEANS_NONE;
-    if (corosync_map_own_position(cmap, &position) && read_name(cmap, position, own)) {
-        meaning = node_name_is_similar(name, own) ? MEANS_OWN : MEANS_NONE;
-        for (unsigned i = 0; strcmp(name, own) != 0 && read_name(cmap, i, other); i++)
-            meaning = i != position && node_name_is_similar(name, other) ? MEANS_OTHER : meaning;
-    }
+    CLEANUP_FREE struct corosync_nodes *nodes = corosync_map_read_nodes(cmap, &error);
     cmap_finalize(cmap);
-    return meaning;
+    if (nodes == NULL || nodes->own == nodes->count)
+        return MEANS_NONE;
+    text_copy(own, HOST_NAME_MAX + 1, corosync_node_label(&nodes->each[nodes->own]));
+    for (unsigned i = 0; strcmp(name, own) != 0 && i < nodes->count; i++) {
+        if (i != nodes->own && node_name_is_similar(name, corosync_node_label(&nodes->each[i])))
+            return MEANS_OTHER;
+    }
+    return node_name_is_similar(name, own) ? MEANS_OWN : MEANS_NONE;
 }
 
 void node_name_own(char name[HOST_NAME_MAX + 1])

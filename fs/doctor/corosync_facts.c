@@ -6,12 +6,13 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/host/corosync_map.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/doctor/json_lines.h"
 
-enum { KNET_PORT_DEFAULT = 5405, NAME_BYTES = 256 };
+enum { KNET_PORT_DEFAULT = 5405 };
 
 struct maps {
     cmap_handle_t config, statistics;
@@ -37,17 +38,6 @@ get_number(cmap_handle_t map, uint32_t otherwise, const char *format, ...)
     return cmap_get_uint8(map, key.bytes, &narrow) == CS_OK ? narrow : otherwise;
 }
 
-__attribute__((format(printf, 3, 4))) static bool get_text(cmap_handle_t map, char text[NAME_BYTES],
-                                                           const char *format, ...)
-{
-    va_list arguments;
-    TEXT(key, CMAP_KEYNAME_MAXLEN);
-    va_start(arguments, format);
-    text_add_arguments(&key, format, arguments);
-    va_end(arguments);
-    return corosync_map_string(map, key.bytes, text, NAME_BYTES);
-}
-
 static struct json_object *describe_link(const struct maps *maps, uint32_t node_id, unsigned number,
                                          const char *host)
 {
@@ -69,25 +59,18 @@ static struct json_object *describe_link(const struct maps *maps, uint32_t node_
     return link;
 }
 
-// NULL past the end of the node list.
-static struct json_object *describe_node(const struct maps *maps, unsigned index)
+static struct json_object *describe_node(const struct maps *maps,
+                                         const struct corosync_node *listed)
 {
-    char name[NAME_BYTES] = "", host[NAME_BYTES] = "", status[NAME_BYTES] = "";
-    get_text(maps->config, host, "nodelist.node.%u.ring0_addr", index);
-    if (!get_text(maps->config, name, "nodelist.node.%u.name", index))
-        text_copy(name, sizeof(name), host);
-    uint32_t node_id = corosync_map_node_id(maps->config, index);
-    if (node_id == 0 && name[0] == '\0')
-        return NULL;
-    get_text(maps->config, status, "runtime.members.%u.status", node_id);
     struct json_object *node = json_object_new_object(), *links = json_object_new_array();
     for (unsigned link = 0; link < COROSYNC_LINKS_MAX; link++) {
-        if (get_text(maps->config, host, "nodelist.node.%u.ring%u_addr", index, link))
-            json_object_array_add(links, describe_link(maps, node_id, link, host));
+        if (*listed->addresses[link] != '\0')
+            json_object_array_add(links,
+                                  describe_link(maps, listed->id, link, listed->addresses[link]));
     }
-    json_add_number(node, "node_id", node_id);
-    json_add_text(node, "name", name);
-    json_add_flag(node, "joined", strcmp(status, "joined") == 0);
+    json_add_number(node, "node_id", listed->id);
+    json_add_text(node, "name", corosync_node_label(listed));
+    json_add_flag(node, "joined", corosync_map_has_joined(maps->config, listed->id));
     json_object_object_add(node, "links", links);
     return node;
 }
@@ -122,15 +105,17 @@ int corosync_facts_print(const void *unused)
     struct maps maps = {0};
     (void)unused;
     cs_error_t result = cmap_initialize(&maps.config);
-    if (result != CS_OK) {
+    CLEANUP_FREE struct corosync_nodes *listed =
+        result == CS_OK ? corosync_map_read_nodes(maps.config, &result) : NULL;
+    if (listed == NULL) {
         json_lines_print_member(
             "state", json_object_new_string(result == CS_ERR_ACCESS ? "denied" : "stopped"));
         return 0;
     }
     maps.has_statistics = cmap_initialize_map(&maps.statistics, CMAP_MAP_STATS) == CS_OK;
-    struct json_object *facts = json_object_new_object(), *nodes = json_object_new_array(), *node;
-    for (unsigned i = 0; (node = describe_node(&maps, i)) != NULL; i++)
-        json_object_array_add(nodes, node);
+    struct json_object *facts = json_object_new_object(), *nodes = json_object_new_array();
+    for (unsigned i = 0; i < listed->count; i++)
+        json_object_array_add(nodes, describe_node(&maps, &listed->each[i]));
     json_add_text(facts, "state", "running");
     json_object_object_add(facts, "nodes", nodes);
     json_add_number(facts, "token_ms", get_number(maps.config, 0, "runtime.config.totem.token"));

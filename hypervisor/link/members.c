@@ -2,13 +2,10 @@
 #include "hypervisor/link/members.h"
 
 #include <corosync/quorum.h>
-#include <string.h>
 
+#include "base/cleanup.h"
 #include "base/host/corosync_map.h"
-#include "base/text.h"
 #include "hypervisor/link/nodes.h"
-
-enum { KEY_BYTES = 64 };
 
 static bool is_quorate(void)
 {
@@ -29,16 +26,10 @@ void members_read(struct members *members)
     *members = (struct members){.is_quorate = is_quorate()};
     if (cmap_initialize(&cmap) != CS_OK)
         return;
-    uint32_t id;
-    for (unsigned index = 0; index < NODES_MAX && (id = corosync_map_node_id(cmap, index)) != 0;
-         index++) {
-        char status[KEY_BYTES] = "";
-        TEXT(key, KEY_BYTES);
-        text_add(&key, "runtime.members.%u.status", id);
-        corosync_map_string(cmap, key.bytes, status, sizeof(status));
-        if (strcmp(status, "joined") == 0)
-            members->online |= UINT64_C(1) << index;
-    }
+    cs_error_t error;
+    CLEANUP_FREE struct corosync_nodes *nodes = corosync_map_read_nodes(cmap, &error);
+    for (unsigned i = 0; nodes != NULL && i < nodes->count && i < NODES_MAX; i++)
+        members->online |= (uint64_t)corosync_map_has_joined(cmap, nodes->each[i].id) << i;
     cmap_get_uint8(cmap, "runtime.votequorum.two_node", &two_node);
     members->is_two_node = two_node != 0;
     cmap_finalize(cmap);

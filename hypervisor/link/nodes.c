@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/host/corosync_map.h"
 #include "base/host/node_name.h"
 #include "base/text.h"
@@ -26,42 +27,34 @@ static void explain_unreachable(cs_error_t error, struct text *why)
                   error != CS_OK ? error : CS_ERR_NOT_EXIST);
 }
 
-static void get_addresses(cmap_handle_t cmap, unsigned index, struct node *node)
-{
-    for (unsigned link = 0; link < NODE_LINKS_MAX; link++) {
-        TEXT(name, 64);
-        text_add(&name, "nodelist.node.%u.ring%u_addr", index, link);
-        node->address_count += corosync_map_string(
-            cmap, name.bytes, node->addresses[node->address_count], NODE_TEXT_BYTES);
-    }
-}
-
 // The name and the first address stand for each other.
-static bool get_node(cmap_handle_t cmap, unsigned index, struct node *node)
+static void take_node(const struct corosync_node *listed, struct node *node)
 {
-    TEXT(name, 64);
-    text_add(&name, "nodelist.node.%u.name", index);
     *node = (struct node){.address_count = 0};
-    get_addresses(cmap, index, node);
-    if (!corosync_map_string(cmap, name.bytes, node->name, NODE_TEXT_BYTES))
-        text_copy(node->name, NODE_TEXT_BYTES, node->addresses[0]);
+    text_copy(node->name, NODE_TEXT_BYTES, corosync_node_label(listed));
+    for (unsigned link = 0; link < NODE_LINKS_MAX; link++) {
+        if (*listed->addresses[link] != '\0')
+            text_copy(node->addresses[node->address_count++], NODE_TEXT_BYTES,
+                      listed->addresses[link]);
+    }
     if (node->address_count == 0)
         text_copy(node->addresses[node->address_count++], NODE_TEXT_BYTES, node->name);
-    return *node->name != '\0';
 }
 
 bool nodes_read(struct nodes *nodes, struct text *why)
 {
+    CLEANUP_FREE struct corosync_nodes *listed = NULL;
     cmap_handle_t cmap;
-    nodes->count = 0; // the rest is large, and mostly unused
-    nodes->own = NODES_MAX;
     cs_error_t error = cmap_initialize(&cmap);
     if (error == CS_OK) {
-        corosync_map_own_position(cmap, &nodes->own);
-        while (nodes->count < NODES_MAX && get_node(cmap, nodes->count, &nodes->each[nodes->count]))
-            nodes->count++;
+        listed = corosync_map_read_nodes(cmap, &error);
         cmap_finalize(cmap);
     }
+    nodes->count = 0; // the rest is large, and mostly unused
+    nodes->own = listed != NULL ? listed->own : NODES_MAX;
+    for (; listed != NULL && nodes->count < listed->count && nodes->count < NODES_MAX;
+         nodes->count++)
+        take_node(&listed->each[nodes->count], &nodes->each[nodes->count]);
     if (nodes->own >= nodes->count)
         explain_unreachable(error, why);
     return nodes->own < nodes->count;

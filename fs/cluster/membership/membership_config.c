@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "fs/cluster/membership/membership_corosync.h"
@@ -23,24 +24,18 @@ static uint32_t get_number(cmap_handle_t cmap, const char *key)
     return cmap_get_uint32(cmap, key, &value) == CS_OK ? value : 0;
 }
 
-static bool get_host(cmap_handle_t cmap, uint32_t position, uint32_t link, char host[NI_MAXHOST])
-{
-    char key[CMAP_KEYNAME_MAXLEN];
-    snprintf(key, sizeof(key), "nodelist.node.%u.ring%u_addr", position, link);
-    return corosync_map_string(cmap, key, host, NI_MAXHOST);
-}
-
 // Any of the links may be missing, link 0 included. False if a host name does not resolve.
-static bool read_node(cmap_handle_t cmap, uint32_t position, struct transport_node *node,
-                      struct log *log)
+static bool read_node(cmap_handle_t cmap, const struct corosync_node *listed,
+                      struct transport_node *node, struct log *log)
 {
-    char key[CMAP_KEYNAME_MAXLEN], host[NI_MAXHOST];
     bool is_resolved = true;
-    snprintf(key, sizeof(key), "nodelist.node.%u.name", position);
-    if (!corosync_map_string(cmap, key, node->name, sizeof(node->name)))
+    node->node_id = listed->id;
+    text_copy(node->name, sizeof(node->name), listed->name);
+    if (*listed->name == '\0')
         snprintf(node->name, sizeof(node->name), "node%u", node->node_id);
     for (uint32_t link = 0; link < TRANSPORT_ADDRESSES_MAX; link++) {
-        if (!get_host(cmap, position, link, host))
+        const char *host = listed->addresses[link];
+        if (*host == '\0')
             continue;
         if (corosync_map_resolve(cmap, host, &node->addresses[link])) {
             node->address_count = link + 1;
@@ -52,23 +47,26 @@ static bool read_node(cmap_handle_t cmap, uint32_t position, struct transport_no
     return is_resolved;
 }
 
-// Positions may have gaps: a node that was removed leaves one.
+// Leaves `config->node_id` 0 if corosync does not say which node this is.
 static int read_nodes(cmap_handle_t cmap, struct corosync_config *config, struct log *log)
 {
-    for (uint32_t position = 0; position < COROSYNC_POSITIONS_MAX; position++) {
-        uint32_t node_id = corosync_map_node_id(cmap, position);
-        if (node_id == 0)
-            continue;
-        if (config->node_count == MEMBERSHIP_NODES_MAX) {
-            log_error(log, ERROR_COROSYNC, "corosync's node list has more than %d nodes",
-                      MEMBERSHIP_NODES_MAX);
-            return -E2BIG;
-        }
-        struct transport_node *node = &config->nodes[config->node_count++];
-        node->node_id = node_id;
-        if (!read_node(cmap, position, node, log))
+    cs_error_t error;
+    CLEANUP_FREE struct corosync_nodes *nodes = corosync_map_read_nodes(cmap, &error);
+    if (nodes == NULL) {
+        log_error(log, ERROR_COROSYNC, "cannot read corosync's node list (error %d)", (int)error);
+        return -ERROR_COROSYNC;
+    }
+    if (nodes->count > MEMBERSHIP_NODES_MAX) {
+        log_error(log, ERROR_COROSYNC, "corosync's node list has more than %d nodes",
+                  MEMBERSHIP_NODES_MAX);
+        return -E2BIG;
+    }
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (nodes->each[i].id != 0 &&
+            !read_node(cmap, &nodes->each[i], &config->nodes[config->node_count++], log))
             config->has_unresolved = true;
     }
+    config->node_id = get_number(cmap, "runtime.votequorum.this_node_id");
     return 0;
 }
 
@@ -134,7 +132,6 @@ static int read_all(cmap_handle_t cmap, struct corosync_config *config, struct l
     int result = read_nodes(cmap, config, log);
     if (result != 0)
         return result;
-    config->node_id = corosync_map_own_id(cmap);
     if (config->node_id == 0)
         return fail_without_votequorum(log);
     const struct transport_node *self = corosync_config_node(config, config->node_id);

@@ -32,13 +32,9 @@ static struct running ask_corosync(void)
     running.is_running = true;
     corosync_map_string(cmap, "totem.cluster_name", running.cluster_name,
                         sizeof(running.cluster_name));
-    for (;; running.node_count++) {
-        char address[INET6_ADDRSTRLEN];
-        TEXT(name, 64);
-        text_add(&name, "nodelist.node.%u.ring0_addr", running.node_count);
-        if (!corosync_map_string(cmap, name.bytes, address, sizeof(address)))
-            break;
-    }
+    cs_error_t error;
+    CLEANUP_FREE struct corosync_nodes *nodes = corosync_map_read_nodes(cmap, &error);
+    running.node_count = nodes != NULL ? nodes->count : 0;
     cmap_finalize(cmap);
     return running;
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lunfs cluster init`: the first host. Everything is checked before the first change.
-#include <openssl/rand.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -12,8 +11,6 @@
 
 #define DEFAULT_DIRECTORY "/vm"
 #define DEFAULT_NAME      "lunfs"
-
-enum { NEW_KEY_BYTES = 128 }; // the least that corosync accepts
 
 static int take_cluster(const struct cli_call *call, struct node_list *list)
 {
@@ -50,9 +47,7 @@ static bool plan_new_cluster(const char *name, const struct node_list *list,
         return setup_fail("%s; check the --node options", why.bytes);
     text_init(&text, corosync->text, sizeof(corosync->text));
     corosync_conf_generate(name != NULL ? name : DEFAULT_NAME, list, &text);
-    corosync->key_bytes = NEW_KEY_BYTES;
-    return RAND_priv_bytes(corosync->key, NEW_KEY_BYTES) == 1 ||
-           setup_fail("cannot get random numbers for the cluster's key");
+    return corosync_host_make_key(corosync);
 }
 
 // A repeated command may name the hosts again; it cannot change them.
@@ -75,7 +70,7 @@ static bool check_existing_cluster(const char *name, const struct node_list *lis
                               conf->cluster_name, list->nodes[i].name);
         if (!node_entry_equals(known, &list->nodes[i]))
             return setup_fail("host %s has other addresses in " COROSYNC_CONF_PATH
-                              "; to change them, edit that file on all hosts and restart corosync",
+                              "; change them with 'lunfs cluster set-address'",
                               known->name);
     }
     return true;
@@ -110,7 +105,7 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
     bool was_there = host->volume.exists;
     if (!setup_volume_format(&host->setup, &request, &host->volume) ||
         (is_new && !corosync_host_install(&host->setup, corosync)) ||
-        !corosync_host_activate(&host->setup, corosync) ||
+        !corosync_host_activate(&host->setup, corosync, is_new) ||
         !check_existing_volume(host, was_there) || !setup_host_mount(host))
         return false;
     setup_volume_finish(&host->setup);

@@ -6,9 +6,11 @@
 #include <time.h>
 
 #include "base/cleanup.h"
+#include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/protocol/fuse_mount.h"
 #include "fs/tool/setup/setup_host.h"
 #include "fs/tool/setup/setup_mount.h"
 #include "fs/tool/setup/setup_pacemaker.h"
@@ -16,30 +18,28 @@
 // Once another host answers, those that are running appear within this time too.
 enum { MEMBERS_SETTLE_MS = 5000, TOKEN_DAYS = 7, DAY_S = 86400 };
 
-#define NEW_TOKEN                                                                                  \
-    "Repeat 'lunfs cluster init' or the last 'lunfs cluster add' on a host of the cluster for a "  \
-    "new token"
+#define NEW_TOKEN "Run 'lunfs cluster add NAME=ADDRESS' on a host of the cluster for a new token"
 
-// The caller frees it.
-static char *read_token(const char *operand)
+// One for each volume.
+static void read_tokens(const char *operand, struct paths *tokens)
 {
-    char *token = memory_new(JOIN_TOKEN_BYTES_MAX);
+    CLEANUP_FREE char *all = memory_new(JOIN_TOKEN_BYTES_MAX);
     if (strcmp(operand, "-") != 0)
-        text_copy(token, JOIN_TOKEN_BYTES_MAX, operand);
-    else if (fread(token, 1, JOIN_TOKEN_BYTES_MAX - 1, stdin) == 0)
-        token[0] = '\0';
-    return token;
+        text_copy(all, JOIN_TOKEN_BYTES_MAX, operand);
+    else if (fread(all, 1, JOIN_TOKEN_BYTES_MAX - 1, stdin) == 0)
+        all[0] = '\0';
+    for (char *rest = all, *token; (token = strsep(&rest, ",")) != NULL;)
+        paths_add(tokens, token);
 }
 
-static bool open_invitation(const struct cli_call *call, struct setup_host *host)
+static bool open_invitation(const char *token, const char *device, struct setup_host *host)
 {
-    CLEANUP_FREE char *token = read_token(call->operands[0]);
     char directory[PATH_MAX];
     uint8_t uuid[16];
     if (!join_token_volume(token, uuid))
         return setup_fail("the token is incomplete or mistyped; copy it again. Repeating 'lunfs "
                           "cluster init' or 'lunfs cluster add' prints a new one");
-    if (!setup_volume_find(call->operands[1], uuid, &host->volume))
+    if (!setup_volume_find(device, uuid, &host->volume))
         return false;
     if (!join_token_open(token, &host->volume.geometry, &host->invitation))
         return setup_fail("the token does not belong to the volume on %s, although the UUID "
@@ -62,7 +62,7 @@ static bool check_same_cluster(const struct setup_host *host)
         return true;
     setup_fail("this host is in the corosync cluster '%s', whose key differs from that of "
                "the token's cluster. A host can be in only one cluster; if the key was "
-               "changed, repeat 'lunfs cluster init' for a new token",
+               "changed, get a new token",
                host->corosync.conf.cluster_name);
     if (host->corosync.conf.origin == COROSYNC_OURS)
         setup_fail("if 'lunfs cluster init' was run on this host by mistake, stop its lunfs mounts "
@@ -95,45 +95,62 @@ static bool extends(const struct node_list *longer, const struct node_list *list
     return longer->count > list->count;
 }
 
-// This host has missed a `lunfs cluster add`. Its other lines are kept. A token that is out of date
-// may list a host that was removed since, and changes nothing.
-static bool add_missed_nodes(struct setup_host *host)
+// Whether the token has a later state of this host's cluster: the host was away for 'replace', or
+// was restored from a backup. 0.4.0 did not count the changes, and could only add hosts.
+static bool is_behind(const struct corosync_conf *ours, const struct corosync_conf *theirs)
 {
-    struct corosync_host *corosync = &host->corosync;
+    bool has_common_node = false;
+    for (unsigned i = 0; i < ours->list.count; i++) {
+        const struct node_entry *same = node_list_find(&theirs->list, ours->list.nodes[i].name);
+        has_common_node |= same != NULL && same->id == ours->list.nodes[i].id;
+    }
+    return ours->origin == COROSYNC_OURS && has_common_node &&
+           strcmp(ours->cluster_name, theirs->cluster_name) == 0 &&
+           (theirs->list.change > ours->list.change ||
+            (theirs->list.change == ours->list.change && extends(&theirs->list, &ours->list)));
+}
+
+static bool find_self(const struct node_list *list)
+{
+    TEXT(why, 8192);
+    return node_list_find_self(list, &why) != NULL ||
+           setup_fail("%s. To add it, run 'lunfs cluster add NAME=ADDRESS' on one of those hosts",
+                      why.bytes);
+}
+
+static void take_key(struct setup_host *host)
+{
+    memcpy(host->corosync.key, host->invitation.key, host->invitation.key_bytes);
+    host->corosync.key_bytes = host->invitation.key_bytes;
+}
+
+// Its other lines are kept. A host with quorum, or with the volume, is in a working cluster.
+static bool plan_catching_up(struct setup_host *host, bool *is_stale)
+{
     CLEANUP_FREE struct corosync_conf *theirs = memory_new(sizeof(*theirs));
     corosync_conf_parse(host->invitation.conf, theirs);
-    if (corosync->conf.origin != COROSYNC_OURS || !extends(&theirs->list, &corosync->conf.list) ||
-        setup_mount_is_started(&host->volume, host->invitation.directory))
-        return true;
-    if (!check_token_is_current(host, &theirs->list))
-        return false;
-    for (unsigned i = 0; i < theirs->list.count; i++) {
-        const struct node_entry *node = &theirs->list.nodes[i];
-        if (node_list_find(&corosync->conf.list, node->name) == NULL &&
-            !corosync_host_add_node(&host->setup, corosync, node))
-            return false;
-    }
-    return true;
+    *is_stale = is_behind(&host->corosync.conf, theirs) && !corosync_host_votes().is_quorate &&
+                !fuse_mount_is_lunfs(host->invitation.directory, NULL, 0);
+    if (!*is_stale)
+        return check_same_cluster(host);
+    take_key(host);
+    return find_self(&theirs->list) && check_token_is_current(host, &theirs->list) &&
+           corosync_host_set_nodes(&host->corosync, &theirs->list);
 }
 
 static bool plan_cluster(struct setup_host *host)
 {
     const struct invitation *invitation = &host->invitation;
     struct corosync_host *corosync = &host->corosync;
-    TEXT(why, 8192);
     if (invitation->conf[0] == '\0')
         return setup_fail("this token is for hosts that are already in the corosync cluster, and "
                           "this host is in none. Add it first: with 'pvecm add', 'pcs cluster node "
                           "add', or 'lunfs cluster add' if lunfs created the cluster");
     corosync_conf_parse(invitation->conf, &corosync->conf);
-    if (node_list_find_self(&corosync->conf.list, &why) == NULL)
-        return setup_fail("%s. To add it, run 'lunfs cluster add NAME=ADDRESS' on those hosts",
-                          why.bytes);
-    if (!check_token_is_current(host, &corosync->conf.list))
+    if (!find_self(&corosync->conf.list) || !check_token_is_current(host, &corosync->conf.list))
         return false;
     text_copy(corosync->text, sizeof(corosync->text), invitation->conf);
-    memcpy(corosync->key, invitation->key, invitation->key_bytes);
-    corosync->key_bytes = invitation->key_bytes;
+    take_key(host);
     return true;
 }
 
@@ -163,24 +180,45 @@ static bool check_other_hosts(const struct setup_host *host)
             setup_volume_check_shared(&host->setup, &host->volume));
 }
 
-static bool set_up(const struct cli_call *call, struct setup_host *host)
+static bool enter_cluster(const struct cli_call *call, struct setup_host *host)
 {
-    bool is_new = host->corosync.conf.origin == COROSYNC_NONE;
-    return (is_new ? plan_cluster(host) : check_same_cluster(host)) && setup_host_check(host) &&
-           (!is_new || !cli_has(call, "reset-pacemaker") || setup_pacemaker_reset(&host->setup)) &&
-           (is_new ? corosync_host_install(&host->setup, &host->corosync)
-                   : add_missed_nodes(host)) &&
-           corosync_host_activate(&host->setup, &host->corosync) && check_other_hosts(host) &&
-           setup_host_mount(host);
+    struct setup *setup = &host->setup;
+    struct corosync_host *corosync = &host->corosync;
+    bool is_stale = true;
+    if (!corosync_host_load(corosync))
+        return false;
+    bool is_new = corosync->conf.origin == COROSYNC_NONE;
+    return (is_new ? plan_cluster(host) : plan_catching_up(host, &is_stale)) &&
+           (!is_new || cli_has(call, "keep-pacemaker") || setup_pacemaker_reset(setup)) &&
+           (!is_stale || corosync_host_install(setup, corosync)) &&
+           corosync_host_activate(setup, corosync, is_stale);
 }
 
+// DEVICE is the first volume's. An exit code.
+static int take_volume(const struct cli_call *call, const struct paths *tokens, size_t index,
+                       struct setup_host *host)
+{
+    return open_invitation(tokens->each[index], index == 0 ? call->operands[1] : NULL, host)
+               ? setup_host_take_options(call, host)
+               : TOOL_EXIT_FAILURE;
+}
+
+// Both rounds end with the first volume, which has the cluster's configuration and is reported.
 int setup_cluster_join(const struct cli_call *call, struct setup_host *host)
 {
-    if (!open_invitation(call, host))
+    CLEANUP_PATHS struct paths tokens = {.count = 0};
+    read_tokens(call->operands[0], &tokens);
+    for (size_t i = tokens.count; i-- > 0;) {
+        int exit_code = take_volume(call, &tokens, i, host);
+        if (exit_code != TOOL_EXIT_OK || !setup_host_check(host))
+            return exit_code != TOOL_EXIT_OK ? exit_code : TOOL_EXIT_FAILURE;
+    }
+    if (!enter_cluster(call, host))
         return TOOL_EXIT_FAILURE;
-    int exit_code = setup_host_take_options(call, host);
-    if (exit_code != TOOL_EXIT_OK)
-        return exit_code;
-    return corosync_host_load(&host->corosync) && set_up(call, host) ? TOOL_EXIT_OK
-                                                                     : TOOL_EXIT_FAILURE;
+    for (size_t i = tokens.count; i-- > 0;) {
+        if ((tokens.count > 1 && take_volume(call, &tokens, i, host) != TOOL_EXIT_OK) ||
+            !check_other_hosts(host) || !setup_host_mount(host))
+            return TOOL_EXIT_FAILURE;
+    }
+    return TOOL_EXIT_OK;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The text of corosync.conf: writing a new one, reading one, and adding a node to one.
+// The text of corosync.conf: writing a new one, reading one, and replacing its nodes.
 #pragma once
 
 #include <stdbool.h>
@@ -23,15 +23,20 @@ struct corosync_conf {
     enum corosync_origin origin;
     char cluster_name[NODE_NAME_BYTES];
     struct node_list list;
+    uint32_t shared_settings; // a checksum of what else must be the same on all hosts
+    const char *obstacle; // a setting with which the nodes or the key cannot be changed, or NULL
+    bool breaks_ties;     // by a setting that excludes two_node
     // Offsets of lines in the text; 0 if there is no such line.
-    size_t nodelist_end, quorum_end, two_node_line;
+    size_t nodelist_begin, nodelist_end, quorum_end, two_node_line;
 };
 
 void corosync_conf_generate(const char *cluster_name, const struct node_list *list,
                             struct text *out);
 // Takes any text. What is not understood counts as COROSYNC_FOREIGN.
 void corosync_conf_parse(const char *text, struct corosync_conf *conf);
-// Copies `text`, from which `conf` was parsed, with one more node and with two_node set for the new
-// number of nodes. All other lines are kept. False if a section is missing or `out` is too small.
-bool corosync_conf_add_node(const char *text, const struct corosync_conf *conf,
-                            const struct node_entry *node, struct text *out);
+// The section "nodelist", which corosync_conf_parse also takes by itself.
+void corosync_conf_add_nodes(const struct node_list *list, struct text *out);
+// Copies `text`, from which `conf` was parsed, with these nodes and with two_node set for their
+// number. All other lines are kept. False if a section is missing or `out` is too small.
+bool corosync_conf_replace_nodes(const char *text, const struct corosync_conf *conf,
+                                 const struct node_list *list, struct text *out);

@@ -3,12 +3,16 @@
 
 #include <corosync/cpg.h>
 #include <corosync/votequorum.h>
+#include <errno.h>
 #include <limits.h>
+#include <openssl/rand.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "fs/cluster/membership/membership_guard_message.h"
+#include "fs/tool/setup/cluster_serve.h"
 #include "fs/tool/setup/setup.h"
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_programs.h"
@@ -37,6 +41,20 @@ static struct running ask_corosync(void)
     running.node_count = nodes != NULL ? nodes->count : 0;
     cmap_finalize(cmap);
     return running;
+}
+
+struct corosync_nodes *corosync_host_running_nodes(void)
+{
+    struct corosync_nodes *nodes = NULL;
+    cmap_handle_t cmap;
+    cs_error_t error = cmap_initialize(&cmap);
+    if (error == CS_OK) {
+        nodes = corosync_map_read_nodes(cmap, &error);
+        cmap_finalize(cmap);
+    }
+    if (nodes == NULL)
+        setup_fail("cannot read corosync's node list (error %d): is it running?", (int)error);
+    return nodes;
 }
 
 struct corosync_votes corosync_host_votes(void)
@@ -142,17 +160,41 @@ bool corosync_host_install(struct setup *setup, struct corosync_host *host)
             setup_file_write(COROSYNC_CONF_PATH, host->text, strlen(host->text), 0644));
 }
 
-bool corosync_host_add_node(struct setup *setup, struct corosync_host *host,
-                            const struct node_entry *node)
+bool corosync_host_set_nodes(struct corosync_host *host, const struct node_list *list)
 {
     TEXT(text, COROSYNC_CONF_BYTES_MAX);
-    if (!corosync_conf_add_node(host->text, &host->conf, node, &text))
-        return setup_fail("cannot extend " COROSYNC_CONF_PATH ": it has no nodelist or quorum "
+    if (host->conf.obstacle != NULL)
+        return setup_fail("cannot change " COROSYNC_CONF_PATH ", because it has %s",
+                          host->conf.obstacle);
+    if (!corosync_conf_replace_nodes(host->text, &host->conf, list, &text))
+        return setup_fail("cannot change " COROSYNC_CONF_PATH ": it has no nodelist or quorum "
                           "section, or is too long");
     text_copy(host->text, sizeof(host->text), text.bytes);
     corosync_conf_parse(host->text, &host->conf);
-    return !setup_announce(setup, "add %s to " COROSYNC_CONF_PATH, node->name) ||
-           setup_file_write(COROSYNC_CONF_PATH, text.bytes, text.length, 0644);
+    return true;
+}
+
+static bool update_file(const char *path, const void *bytes, size_t length, mode_t mode)
+{
+    struct setup_file file;
+    bool is_read = setup_file_read(path, &file);
+    CLEANUP_FREE char *old = file.bytes;
+    return is_read && ((file.length == length && memcmp(old, bytes, length) == 0) ||
+                       setup_file_write(path, bytes, length, mode));
+}
+
+bool corosync_host_store(const struct corosync_host *host)
+{
+    return update_file(KEY_PATH, host->key, host->key_bytes, 0400) &&
+           update_file(COROSYNC_CONF_PATH, host->text, strlen(host->text), 0644);
+}
+
+bool corosync_host_make_key(struct corosync_host *host)
+{
+    enum { NEW_KEY_BYTES = 128 }; // the least that corosync accepts
+    host->key_bytes = NEW_KEY_BYTES;
+    return RAND_priv_bytes(host->key, NEW_KEY_BYTES) == 1 ||
+           setup_fail("cannot get random numbers for the cluster's key");
 }
 
 // corosync stops answering before it releases its lock file, which the next one needs.
@@ -190,23 +232,37 @@ static bool wait_for_nodes(const struct setup *setup, const struct corosync_conf
     return true;
 }
 
-bool corosync_host_activate(struct setup *setup, const struct corosync_host *host)
+static bool start(struct setup *setup, const struct corosync_conf *conf, bool is_stale)
 {
-    const struct corosync_conf *conf = &host->conf;
-    if (conf->origin != COROSYNC_OURS)
+    struct running running = ask_corosync();
+    if (!is_stale && strcmp(running.cluster_name, conf->cluster_name) == 0)
+        return true;
+    return !setup_announce(setup, "%s corosync", running.is_running ? "restart" : "start") ||
+           (restart(setup, running.is_running) && wait_for_nodes(setup, conf));
+}
+
+bool corosync_host_activate(struct setup *setup, const struct corosync_host *host, bool is_stale)
+{
+    if (host->conf.origin != COROSYNC_OURS)
         return true;
     if (setup_has_systemd() && !setup->is_dry_run &&
         !setup_program_run(CHILD_ARGUMENTS("systemctl", "enable", "corosync.service")))
         return false;
-    struct running running = ask_corosync();
-    bool is_same_cluster = strcmp(running.cluster_name, conf->cluster_name) == 0;
-    if (is_same_cluster && running.node_count == conf->list.count)
-        return true;
-    // Two nodes need wait_for_all, which corosync switches on only when it starts.
-    if (is_same_cluster && conf->list.count != 2)
-        return !setup_announce(setup, "reload corosync") ||
-               (setup_program_run(CHILD_ARGUMENTS("corosync-cfgtool", "-R")) &&
-                wait_for_nodes(setup, conf));
-    return !setup_announce(setup, "%s corosync", running.is_running ? "restart" : "start") ||
-           (restart(setup, running.is_running) && wait_for_nodes(setup, conf));
+    return start(setup, &host->conf, is_stale) && (setup->is_dry_run || cluster_serve_start());
+}
+
+static bool move_aside(const char *path)
+{
+    TEXT(kept, PATH_MAX);
+    text_add(&kept, "%s.removed", path);
+    return rename(path, kept.bytes) == 0 || errno == ENOENT ||
+           setup_fail("cannot rename %s: %s", path, strerror(errno));
+}
+
+bool corosync_host_retire(struct setup *setup)
+{
+    return (setup_has_systemd() ? setup_program_run(CHILD_ARGUMENTS("systemctl", "disable", "--now",
+                                                                    "corosync.service"))
+                                : stop_without_systemd(setup)) &&
+           move_aside(COROSYNC_CONF_PATH) && move_aside(KEY_PATH);
 }

@@ -13,6 +13,8 @@ struct setup;
 
 #define COROSYNC_CONF_PATH "/etc/corosync/corosync.conf"
 
+enum { COROSYNC_PORT = 5405 }; // of link 0; each further link has the next
+
 struct corosync_host {
     char text[COROSYNC_CONF_BYTES_MAX];
     struct corosync_conf conf;
@@ -30,13 +32,21 @@ struct corosync_votes {
 bool corosync_host_load(struct corosync_host *host);
 // For a host with COROSYNC_NONE: backs up what is there, then writes `host->key` and `host->text`.
 bool corosync_host_install(struct setup *setup, struct corosync_host *host);
-// Adds the node to `host->text` and `host->conf`, and writes the file.
-bool corosync_host_add_node(struct setup *setup, struct corosync_host *host,
-                            const struct node_entry *node);
-// Makes corosync run with `host->text`, now and after a reboot. Does nothing for a foreign cluster.
-bool corosync_host_activate(struct setup *setup, const struct corosync_host *host);
+// Puts the list into `host->text` and `host->conf`. Writes nothing.
+bool corosync_host_set_nodes(struct corosync_host *host, const struct node_list *list);
+// Writes `host->key` and `host->text`, unless the files have them.
+bool corosync_host_store(const struct corosync_host *host);
+// Fills `host->key` with a new one.
+bool corosync_host_make_key(struct corosync_host *host);
+// Makes corosync run with `host->text`, now and after a reboot, and `lunfs cluster serve` with it.
+// With `is_stale` a corosync that runs is restarted. Does nothing for a foreign cluster.
+bool corosync_host_activate(struct setup *setup, const struct corosync_host *host, bool is_stale);
+// Stops corosync for good, and moves its files aside: the host is then in no cluster.
+bool corosync_host_retire(struct setup *setup);
 
 // All zero if corosync does not answer.
 struct corosync_votes corosync_host_votes(void);
+// The node list that corosync runs with, which the caller frees. NULL after a message.
+struct corosync_nodes *corosync_host_running_nodes(void);
 // The number of daemons in the cluster that have mounted this volume or are joining it.
 unsigned corosync_host_volume_users(const uint8_t uuid[16]);

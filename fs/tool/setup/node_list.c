@@ -5,8 +5,10 @@
 #include <ifaddrs.h>
 #include <netdb.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/host/node_name.h"
 #include "base/text.h"
 
@@ -122,6 +124,37 @@ static const char *find_conflict(const struct node_entry *one, const struct node
     return NULL;
 }
 
+static bool fits(const struct node_list *list, unsigned count, const struct node_entry *node,
+                 struct text *why)
+{
+    for (unsigned i = 0; i < count; i++) {
+        const char *conflict = find_conflict(node, &list->nodes[i]);
+        if (conflict != NULL) {
+            text_add(why, "hosts %s and %s cannot be in one cluster: %s", list->nodes[i].name,
+                     node->name, conflict);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool node_list_verify(const struct node_list *list, struct text *why)
+{
+    for (unsigned i = 1; i < list->count; i++) {
+        if (!fits(list, i, &list->nodes[i], why))
+            return false;
+    }
+    return true;
+}
+
+static void forget_removed(struct node_list *list, unsigned index)
+{
+    struct removed_node *removed = list->removed;
+    memmove(removed + index, removed + index + 1,
+            (--list->removed_count - index) * sizeof(*removed));
+    removed[list->removed_count] = (struct removed_node){0};
+}
+
 bool node_list_add(struct node_list *list, const struct node_entry *node, struct text *why)
 {
     uint32_t highest_id = 0;
@@ -129,18 +162,65 @@ bool node_list_add(struct node_list *list, const struct node_entry *node, struct
         text_add(why, "a cluster can have at most %d hosts", NODE_LIST_MAX);
         return false;
     }
-    for (unsigned i = 0; i < list->count; i++) {
-        const char *conflict = find_conflict(node, &list->nodes[i]);
-        if (conflict != NULL) {
-            text_add(why, "hosts %s and %s cannot be in one cluster: %s", list->nodes[i].name,
-                     node->name, conflict);
-            return false;
-        }
-        highest_id = list->nodes[i].id > highest_id ? list->nodes[i].id : highest_id;
+    if (!fits(list, list->count, node, why))
+        return false;
+    for (unsigned i = 0; i < list->count; i++)
+        highest_id = MAX(list->nodes[i].id, highest_id);
+    for (unsigned i = list->removed_count; i-- > 0;) {
+        highest_id = MAX(list->removed[i].id, highest_id);
+        if (strcmp(list->removed[i].name, node->name) == 0)
+            forget_removed(list, i);
     }
     list->nodes[list->count] = *node;
     list->nodes[list->count++].id = highest_id + 1;
     return true;
+}
+
+static unsigned index_of(const struct node_list *list, const char *name)
+{
+    const struct node_entry *node = node_list_find(list, name);
+    CHECK(node != NULL);
+    return (unsigned)(node - list->nodes);
+}
+
+void node_list_remove(struct node_list *list, const char *name)
+{
+    unsigned index = index_of(list, name), lowest = 0;
+    struct node_entry *node = &list->nodes[index];
+    for (unsigned i = 0; i < list->removed_count; i++)
+        lowest = list->removed[i].id < list->removed[lowest].id ? i : lowest;
+    if (list->removed_count == NODE_LIST_MAX)
+        forget_removed(list, lowest);
+    struct removed_node *removed = &list->removed[list->removed_count++];
+    text_copy(removed->name, sizeof(removed->name), node->name);
+    removed->id = node->id;
+    memmove(node, node + 1, (--list->count - index) * sizeof(*node));
+    list->nodes[list->count] = (struct node_entry){0};
+}
+
+bool node_list_was_removed(const struct node_list *list, const char *name)
+{
+    for (unsigned i = 0; i < list->removed_count; i++) {
+        if (strcmp(list->removed[i].name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+void node_list_set_addresses(struct node_list *list, const struct node_entry *node)
+{
+    struct node_entry *listed = &list->nodes[index_of(list, node->name)];
+    listed->link_count = node->link_count;
+    memcpy(listed->addresses, node->addresses, sizeof(listed->addresses));
+}
+
+const struct node_entry *node_list_find_id(const struct node_list *list, uint32_t id)
+{
+    for (unsigned i = 0; i < list->count; i++) {
+        if (list->nodes[i].id == id)
+            return &list->nodes[i];
+    }
+    return NULL;
 }
 
 const struct node_entry *node_list_find(const struct node_list *list, const char *name)
@@ -152,7 +232,7 @@ const struct node_entry *node_list_find(const struct node_list *list, const char
     return NULL;
 }
 
-static bool is_local_address(const char *address)
+bool node_address_is_local(const char *address)
 {
     struct ifaddrs *interfaces = NULL;
     char text[INET6_ADDRSTRLEN];
@@ -167,7 +247,7 @@ static bool is_local_address(const char *address)
 
 // corosync looks for its own entry by the host name, with or without the domain, before it
 // compares addresses.
-static bool is_named_like_this_host(const struct node_entry *node)
+bool node_is_named_like_this_host(const struct node_entry *node)
 {
     char host[256] = "";
     gethostname(host, sizeof(host) - 1);
@@ -178,7 +258,7 @@ static bool is_named_like_this_host(const struct node_entry *node)
 static const struct node_entry *find_by_address(const struct node_list *list, struct text *why)
 {
     for (unsigned i = 0; i < list->count; i++) {
-        if (is_local_address(list->nodes[i].addresses[0]))
+        if (node_address_is_local(list->nodes[i].addresses[0]))
             return &list->nodes[i];
     }
     text_add(why, "this host has none of the addresses of the cluster's hosts (");
@@ -193,14 +273,15 @@ const struct node_entry *node_list_find_self(const struct node_list *list, struc
 {
     const struct node_entry *self = find_by_address(list, why);
     for (unsigned link = 1; self != NULL && link < self->link_count; link++) {
-        if (!is_local_address(self->addresses[link])) {
+        if (!node_address_is_local(self->addresses[link])) {
             text_add(why, "this host is %s, but does not have the address %s", self->name,
                      self->addresses[link]);
             return NULL;
         }
     }
-    for (unsigned i = 0; self != NULL && !is_named_like_this_host(self) && i < list->count; i++) {
-        if (is_named_like_this_host(&list->nodes[i])) {
+    for (unsigned i = 0; self != NULL && !node_is_named_like_this_host(self) && i < list->count;
+         i++) {
+        if (node_is_named_like_this_host(&list->nodes[i])) {
             text_add(why, "this host has the address of %s but the host name of %s", self->name,
                      list->nodes[i].name);
             return NULL;

@@ -2,6 +2,7 @@
 #include "fs/tool/setup/setup_files.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/config_replace.h"
+#include "fs/protocol/run_lock.h"
 #include "fs/tool/setup/setup.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
@@ -71,4 +73,23 @@ bool setup_file_back_up(struct setup *setup, const char *path, mode_t mode)
         if (copy.length == file.length && memcmp(copied, bytes, file.length) == 0)
             return true;
     }
+}
+
+int setup_lock_take(const char *name)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, RUN_DIRECTORY "/%s", name);
+    if (!setup_directory_make(RUN_DIRECTORY))
+        return -EIO;
+    int lock = open(path.bytes, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    // A record lock, which no child inherits: it ends with this process, however that ends.
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    if (lock >= 0 && fcntl(lock, F_SETLK, &whole) == 0)
+        return lock;
+    int error = errno;
+    if (lock >= 0)
+        close(lock);
+    if (error != EAGAIN)
+        setup_fail("cannot lock %s: %s", path.bytes, strerror(error));
+    return -error;
 }

@@ -23,3 +23,6 @@ bool setup_file_write(const char *path, const void *bytes, size_t length, mode_t
 bool setup_file_back_up(struct setup *setup, const char *path, mode_t mode);
 // Creates a directory and its parents.
 bool setup_directory_make(const char *path);
+// Locks that name on this host until the descriptor is closed. -EAGAIN, without a message, if
+// another process has it; or another -errno.
+int setup_lock_take(const char *name);

@@ -198,3 +198,25 @@ bool setup_fstab_add(struct setup *setup, const struct setup_volume *volume, con
     make_entry(volume, options, entry);
     return append(entry, directory);
 }
+
+static bool is_cluster_entry(const char *line)
+{
+    char source[2] = "", type[32] = "", options[4096] = "";
+    return sscanf(line, " %1s%*s %*s %31s %4095s", source, type, options) == 3 && *source != '#' &&
+           strstr(type, "lunfs") != NULL && !mount_has_option(options, "local");
+}
+
+bool setup_fstab_disable_all(void)
+{
+    struct setup_file file;
+    struct text out;
+    bool is_read = setup_file_read(FSTAB_PATH, &file);
+    CLEANUP_FREE char *old = file.bytes;
+    CLEANUP_FREE char *bytes = memory_new(2 * file.length + 1);
+    text_init(&out, bytes, 2 * file.length + 1);
+    for (char *rest = old, *line; is_read && (line = strsep(&rest, "\n")) != NULL;)
+        text_add(&out, "%s%s%s", is_cluster_entry(line) ? "# " : "", line,
+                 rest != NULL ? "\n" : "");
+    return is_read &&
+           (out.length == file.length || setup_file_write(FSTAB_PATH, bytes, out.length, 0644));
+}

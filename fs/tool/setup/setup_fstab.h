@@ -27,3 +27,5 @@ void setup_fstab_options(const struct setup_volume *volume, const char *director
 // `options` that it lacks. Fills in the entry that now holds.
 bool setup_fstab_add(struct setup *setup, const struct setup_volume *volume, const char *directory,
                      const char *options, struct fstab_entry *entry);
+// Turns the entries of all cluster volumes into comments.
+bool setup_fstab_disable_all(void);

@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/sha.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/block/device_stack.h"
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -89,6 +91,12 @@ bool setup_host_invite(struct setup_host *host, bool carries_cluster)
     else
         SHA256(corosync->key, corosync->key_bytes, invitation->key);
     invitation->issued_s = time(NULL);
-    host->token = join_token_seal(invitation, &host->volume.geometry);
-    return host->token != NULL || setup_fail("cannot encrypt the join token");
+    CLEANUP_FREE char *token = join_token_seal(invitation, &host->volume.geometry);
+    CLEANUP_FREE char *earlier = host->token;
+    host->token = NULL;
+    if (token == NULL)
+        return setup_fail("cannot encrypt the join token");
+    CHECK(asprintf(&host->token, "%s%s%s", earlier != NULL ? earlier : "",
+                   earlier != NULL ? "," : "", token) > 0);
+    return true;
 }

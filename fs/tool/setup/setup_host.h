@@ -14,14 +14,17 @@ struct setup_host {
     struct corosync_host corosync;
     struct setup_volume volume;
     struct invitation invitation; // its directory and options are this host's too
-    char *token;                  // malloc'ed, for the report; or NULL
-    char pending[NODE_LIST_MAX * (NODE_NAME_BYTES + 2)]; // hosts that must still run `add`
+    char *token; // malloc'ed, for the report; or NULL. A comma separates those of several volumes
 };
 
 // Each returns a tool exit code. `host` is zeroed apart from `setup`.
 int setup_cluster_init(const struct cli_call *call, struct setup_host *host);
 int setup_cluster_join(const struct cli_call *call, struct setup_host *host);
 int setup_cluster_add(const struct cli_call *call, struct setup_host *host);
+int setup_cluster_remove(const struct cli_call *call, struct setup_host *host);
+int setup_cluster_replace(const struct cli_call *call, struct setup_host *host);
+int setup_cluster_set_address(const struct cli_call *call, struct setup_host *host);
+int setup_cluster_rotate_key(const struct cli_call *call, struct setup_host *host);
 
 // Checks -o and appends it to `host->invitation.options`. An exit code.
 int setup_host_take_options(const struct cli_call *call, struct setup_host *host);
@@ -29,6 +32,6 @@ int setup_host_take_options(const struct cli_call *call, struct setup_host *host
 bool setup_host_check(const struct setup_host *host);
 // Adds the fstab entry and starts the mount; waits for it if the cluster has quorum.
 bool setup_host_mount(struct setup_host *host);
-// Sets `host->token`, except in a dry run. With `carries_cluster` a host that is in no cluster can
-// join with it.
+// Extends `host->token`, except in a dry run. With `carries_cluster` a host that is in no cluster
+// can join with it.
 bool setup_host_invite(struct setup_host *host, bool carries_cluster);

@@ -8,10 +8,29 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/text.h"
 #include "fs/tool/setup/setup.h"
 #include "fs/tool/setup/setup_programs.h"
 
 #define CIB_DIRECTORY "/var/lib/pacemaker/cib"
+#define UNIT          "pacemaker.service"
+
+enum { NOT_RUNNING = 102, NO_SUCH_OBJECT = 105 }; // CRM_EX_DISCONNECT, CRM_EX_NOSUCH
+
+static int query(const char *path)
+{
+    return setup_program_exists("cibadmin")
+               ? setup_program_status(CHILD_ARGUMENTS("cibadmin", "--query", "--xpath", path))
+               : NOT_RUNNING;
+}
+
+static bool stop(void)
+{
+    if (setup_has_systemd() && setup_program_exists("pacemakerd"))
+        return setup_program_run(CHILD_ARGUMENTS("systemctl", "stop", UNIT));
+    return query("//nodes") == NOT_RUNNING ||
+           setup_program_run(CHILD_ARGUMENTS("pacemakerd", "--shutdown"));
+}
 
 // All files, because without cib.xml Pacemaker takes the newest of its numbered copies. The
 // directory stays, with its owner.
@@ -36,6 +55,23 @@ bool setup_pacemaker_reset(struct setup *setup)
         !setup_announce(setup, "stop Pacemaker, and move its configuration to " CIB_DIRECTORY
                                ".before-lunfs.*"))
         return true;
-    return setup_program_run(CHILD_ARGUMENTS("systemctl", "stop", "pacemaker.service")) &&
-           move_files();
+    return stop() && move_files();
+}
+
+bool setup_pacemaker_disable(void)
+{
+    return stop() && (!setup_has_systemd() || !setup_program_exists("pacemakerd") ||
+                      setup_program_run(CHILD_ARGUMENTS("systemctl", "disable", UNIT)));
+}
+
+bool setup_pacemaker_forget(struct setup *setup, const char *name)
+{
+    TEXT(path, 256);
+    text_add(&path, "//nodes/node[@uname='%s']", name);
+    int status = query(path.bytes);
+    if (status != 0)
+        return status == NOT_RUNNING || status == NO_SUCH_OBJECT ||
+               setup_fail("cannot ask Pacemaker for %s; see 'cibadmin --query'", name);
+    return !setup_announce(setup, "remove %s from Pacemaker", name) ||
+           setup_program_run(CHILD_ARGUMENTS("crm_node", "--force", "--remove", name));
 }

@@ -61,6 +61,14 @@ bool setup_program_run(const char *const *words)
            has_succeeded(words, &child);
 }
 
+int setup_program_status(const char *const *words)
+{
+    CLEANUP_CHILD struct child child = {0};
+    return start(&child, words, CHILD_NOTHING, false) && child_wait(&child, CHILD_NO_LIMIT)
+               ? child.status
+               : -1;
+}
+
 enum setup_outcome setup_program_start(const char *const *words, uint64_t wait_ms)
 {
     CLEANUP_CHILD struct child child = {0};

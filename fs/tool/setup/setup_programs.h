@@ -15,6 +15,8 @@ bool setup_has_systemd(void);
 bool setup_program_exists(const char *name);
 // Runs it to its end; it is killed if this process dies. False, with a message, unless it exits 0.
 bool setup_program_run(const char *const *words);
+// Runs it without a word. Its exit status, or -1.
+int setup_program_status(const char *const *words);
 // Starts it in a session of its own and leaves it running if it takes longer than `wait_ms`.
 enum setup_outcome setup_program_start(const char *const *words, uint64_t wait_ms);
 // Runs it with its output on standard error, whatever its exit status.

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lunfs cluster`: its command lines and its report.
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
@@ -13,14 +11,10 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/fuse_mount.h"
-#include "fs/protocol/run_lock.h"
 #include "fs/protocol/setup/cluster_options.h"
+#include "fs/tool/setup/cluster_serve.h"
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_host.h"
-
-#define LOCK_PATH RUN_DIRECTORY "/cluster-setup"
-
-enum subcommand { INIT, JOIN, ADD };
 
 // --- the report ------------------------------------------------------------------------------
 
@@ -29,73 +23,65 @@ static bool is_mounted(const struct setup_host *host)
     return fuse_mount_is_lunfs(host->invitation.directory, NULL, 0);
 }
 
+static bool has_volume(const struct setup_host *host)
+{
+    return host->invitation.directory[0] != '\0';
+}
+
 static void print_json(struct setup_host *host)
 {
-    struct json_object *result = json_object_new_object(), *pending = json_object_new_array();
+    const struct node_list *list = &host->corosync.conf.list;
+    struct json_object *result = json_object_new_object(), *hosts = json_add_array(result, "hosts");
+    for (unsigned i = 0; i < list->count; i++)
+        json_append_text(hosts, list->nodes[i].name);
     json_add_flag(result, "dry_run", host->setup.is_dry_run);
     json_object_object_add(result, "actions", json_object_get(host->setup.actions));
     json_add_text(result, "cluster", host->corosync.conf.cluster_name);
-    json_add_text(result, "device", host->volume.device);
-    json_add_text(result, "uuid", host->volume.exists ? host->volume.uuid : NULL);
-    json_add_text(result, "mount", host->invitation.directory);
-    json_add_flag(result, "mounted", is_mounted(host));
-    json_add_text(result, "token", host->token);
-    for (char *rest = host->pending, *name; (name = strsep(&rest, " ")) != NULL && *name != '\0';)
-        json_append_text(pending, name);
-    json_object_object_add(result, "pending_hosts", pending);
+    if (has_volume(host)) {
+        json_add_text(result, "device", host->volume.device);
+        json_add_text(result, "uuid", host->volume.exists ? host->volume.uuid : NULL);
+        json_add_text(result, "mount", host->invitation.directory);
+        json_add_flag(result, "mounted", is_mounted(host));
+        json_add_text(result, "token", host->token);
+        json_add_array(result, "pending_hosts"); // a released member
+    }
     tool_print_json(result);
 }
 
 static void print_text(const struct cli_call *call, const struct setup_host *host)
 {
     const char *directory = host->invitation.directory;
-    bool is_add = call->command->id == ADD;
+    bool is_for_new_host = call->command->id == CLUSTER_ADD || call->command->id == CLUSTER_REPLACE;
     struct corosync_votes votes = corosync_host_votes();
-    if (host->setup.is_dry_run) {
+    if (host->setup.is_dry_run)
         puts("Dry run: nothing was changed.");
-        return;
-    }
-    if (!is_mounted(host))
+    else if (!has_volume(host))
+        puts(json_length(host->setup.actions) > 0 ? "All hosts run with the new configuration."
+                                                  : "Nothing had to be changed.");
+    else if (!is_mounted(host))
         escape_printf("%s will be mounted as soon as the cluster has quorum (%u of %u hosts are "
                       "present).\n",
                       directory, votes.present, votes.expected);
-    else if (!is_add)
+    else if (!is_for_new_host)
         escape_printf("%s is mounted.\n", directory);
-    else if (!votes.is_quorate)
-        puts("The cluster has no quorum until the new host has joined.");
-    if (host->pending[0] != '\0')
-        escape_printf("Now run the same command on: %s. The last one prints the token.\n",
-                      host->pending);
     if (host->token != NULL)
         printf("Run this on %s, and keep the token secret:\n\nlunfs cluster join %s\n",
-               is_add ? "the new host" : "each of the other hosts", host->token);
+               is_for_new_host ? "the new host" : "each of the other hosts", host->token);
 }
 
 // --- running ---------------------------------------------------------------------------------
 
-// The descriptor that holds the lock, or -1 after a message.
-static int lock_host(void)
-{
-    if (!setup_directory_make(RUN_DIRECTORY))
-        return -1;
-    int lock = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    // A record lock, which no child inherits: it ends with this process, however that ends.
-    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    if (lock >= 0 && fcntl(lock, F_SETLK, &whole) == 0)
-        return lock;
-    if (lock < 0) {
-        setup_fail("cannot open " LOCK_PATH ": %s", strerror(errno));
-        return -1;
-    }
-    setup_fail("another 'lunfs cluster' command is running on this host; wait for it to end");
-    close(lock);
-    return -1;
-}
-
 static int run_locked(const struct cli_call *call, const struct setup *setup)
 {
     static int (*const subcommands[])(const struct cli_call *, struct setup_host *) = {
-        [INIT] = setup_cluster_init, [JOIN] = setup_cluster_join, [ADD] = setup_cluster_add};
+        [CLUSTER_INIT] = setup_cluster_init,
+        [CLUSTER_JOIN] = setup_cluster_join,
+        [CLUSTER_ADD] = setup_cluster_add,
+        [CLUSTER_REMOVE] = setup_cluster_remove,
+        [CLUSTER_REPLACE] = setup_cluster_replace,
+        [CLUSTER_SET_ADDRESS] = setup_cluster_set_address,
+        [CLUSTER_ROTATE_KEY] = setup_cluster_rotate_key,
+    };
     CLEANUP_FREE struct setup_host *host = memory_new(sizeof(*host));
     host->setup = *setup;
     host->setup.actions = json_object_new_array();
@@ -119,7 +105,9 @@ static int run_cluster(const struct cli_call *call)
     if (geteuid() != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "permission denied: only root can set up a cluster");
     umask(022);
-    CLEANUP_CLOSE int lock = lock_host();
+    CLEANUP_CLOSE int lock = setup_lock_take("cluster-setup");
+    if (lock == -EAGAIN)
+        setup_fail("another 'lunfs cluster' command is running on this host; wait for it to end");
     return lock >= 0 ? run_locked(call, &setup) : TOOL_EXIT_FAILURE;
 }
 
@@ -137,42 +125,51 @@ static const struct cli_command init_command = {
     .options = {cluster_init_options, cluster_mount_options, cluster_common_options,
                 cli_json_options},
     .run = run_cluster,
-    .id = INIT,
+    .id = CLUSTER_INIT,
 };
 
 static const struct cli_command join_command = {
     .name = "join",
     .operands = "TOKEN [DEVICE]",
     .summary = "Join a cluster and mount its volume",
-    .notes = "TOKEN comes from 'lunfs cluster init' or 'lunfs cluster add'; - reads it from "
+    .notes = "TOKEN comes from 'lunfs cluster init', 'add' or 'replace'; - reads it from "
              "standard input. Without DEVICE, the LUN is found by its UUID. A token is valid for 7 "
-             "days, and until a host is added.",
+             "days, and until the hosts or the key change.",
     .examples = "lunfs cluster join lunfs1-...\n"
                 "lunfs cluster join - < token.txt\n",
     .options = {cluster_mount_options,
                 CLI_OPTIONS(
-                    {.name = "reset-pacemaker",
-                     .help = "On a host that is new to the cluster, stop Pacemaker and move its "
-                             "configuration aside, which could replace the cluster's"}),
+                    {.name = "keep-pacemaker",
+                     .help = "Leave this host's Pacemaker and its configuration as they are",
+                     .details = "That configuration can then replace the cluster's."},
+                    {.name = "reset-pacemaker", .is_hidden = true}),
                 cluster_common_options, cli_json_options},
     .run = run_cluster,
-    .id = JOIN,
+    .id = CLUSTER_JOIN,
 };
 
-static const struct cli_command add_command = {
-    .name = "add",
-    .operands = "HOST=ADDRESS [MOUNT]",
-    .summary = "Prepare a running cluster for one more host",
-    .notes =
-        "Run it on every host of the cluster. The last one prints the command for the new host.",
-    .examples = "lunfs cluster add h4=10.0.0.4\n",
-    .options = {cluster_common_options, cli_json_options},
-    .run = run_cluster,
-    .id = ADD,
+#define SHAPE_COMMAND(kind, ...)                                                                   \
+    &(const struct cli_command)                                                                    \
+    {                                                                                              \
+        CLUSTER_##kind##_TEXTS("lunfs"),                                                           \
+            .options = {cluster_common_options, cli_json_options, __VA_ARGS__},                    \
+            .run = run_cluster, .id = CLUSTER_##kind                                               \
+    }
+
+static const struct cli_command serve_command = {
+    .name = "serve",
+    .summary = "Carry out the changes of the cluster on this host",
+    .notes = CLUSTER_SERVE_UNIT " runs it. Without systemd, start it in the background at boot.",
+    .examples = "lunfs cluster serve &\n",
+    .run = cluster_serve_run,
 };
 
 const struct cli_command tool_cluster_command = {
     .name = "cluster",
-    .summary = "Set up hosts, corosync and a shared volume",
-    .subcommands = CLI_COMMANDS(&init_command, &join_command, &add_command),
+    .summary = "Set up and change hosts, corosync and shared volumes",
+    .subcommands = CLI_COMMANDS(
+        &init_command, &join_command, SHAPE_COMMAND(ADD),
+        SHAPE_COMMAND(REMOVE, CLI_OPTIONS({.name = CLUSTER_ASSUME_EMPTY, .is_hidden = true})),
+        SHAPE_COMMAND(REPLACE), SHAPE_COMMAND(SET_ADDRESS), SHAPE_COMMAND(ROTATE_KEY),
+        &serve_command),
 };

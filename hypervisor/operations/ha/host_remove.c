@@ -7,6 +7,7 @@
 #include "base/host/paths.h"
 #include "base/memory.h"
 #include "hypervisor/errors/failure.h"
+#include "hypervisor/link/members.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/shared_files.h"
@@ -20,7 +21,7 @@ static bool check_rules(const struct cib *cib, const char *name, struct text *wh
     CLEANUP_HA_PLAN struct ha_plan plan;
     ha_plan_init(&plan, cib);
     int host = ha_plan_find_host(&plan, name);
-    for (size_t vm = 0; vm < plan.model.vm_count; vm++) {
+    for (size_t vm = 0; host != MODEL_NOWHERE && vm < plan.model.vm_count; vm++) {
         uint64_t allowed = ~plan.model.vms[vm].banned_hosts;
         bool has_other = false;
         for (int other = 0; other < plan.model.host_count; other++)
@@ -57,6 +58,39 @@ static bool forget_cpu(const char *name, bool *was_known, struct text *why)
     return true;
 }
 
+static bool forget(const char *name, bool *was_known, struct text *why)
+{
+    bool is_in_maintenance = maintenance_is_set(name);
+    *was_known |= is_in_maintenance;
+    return (!is_in_maintenance || maintenance_set(name, false, why)) &&
+           forget_cpu(name, was_known, why);
+}
+
+bool host_remove_check(const char *name, struct text *why)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    return cib_read_if_running(&cib, why) && (cib.root == NULL || check_rules(&cib, name, why));
+}
+
+bool host_remove_is_online(const char *name)
+{
+    CLEANUP_FREE struct nodes *nodes = memory_new(sizeof(*nodes));
+    struct members members;
+    TEXT(why, NODE_TEXT_BYTES);
+    members_read(&members);
+    // A host that is taken for offline is not emptied, and lunfs then refuses to remove it.
+    unsigned index = nodes_read(nodes, &why) ? nodes_find_host(nodes, name) : NODES_MAX;
+    return index < NODES_MAX && (members.online >> index & 1) != 0;
+}
+
+bool host_remove_records(const char *name, struct text *why)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    bool was_known = false;
+    return forget(name, &was_known, why) && cib_read_if_running(&cib, why) &&
+           (cib.root == NULL || !resources_are_enabled(&cib) || ha_update(NULL, NULL, why));
+}
+
 bool host_remove(const char *name, struct text *why)
 {
     CLEANUP_FREE struct nodes *nodes = memory_new(sizeof(*nodes));
@@ -64,20 +98,18 @@ bool host_remove(const char *name, struct text *why)
     if (!nodes_read(nodes, why) || !cib_read_if_running(&cib, why))
         return failure_or(why, CODE_HOST_STEP);
     if (nodes_find_host(nodes, name) != NODES_MAX)
-        return failure(why, CODE_HOST_STEP,
-                       "%s is still in corosync's node list. Empty it with `lunvm host maintenance "
-                       "enter`, power it off, delete it from corosync.conf on all hosts, and run "
-                       "`corosync-cfgtool -R`",
-                       name);
+        return failure(
+            why, CODE_HOST_STEP,
+            "%s is still in corosync's node list; use `lunvm cluster remove`, or the tools of "
+            "whoever manages corosync",
+            name);
     if (*name == '\0' || *name == '.' || strchr(name, '/') != NULL)
         return failure(why, CODE_USAGE, "invalid host name '%s'", name);
     bool is_in_pacemaker = cib.root != NULL && cib_find_node(&cib, name) != NULL;
     if (is_in_pacemaker && !leave_pacemaker(&cib, name, why))
         return failure_or(why, CODE_HOST_STEP);
-    bool is_in_maintenance = maintenance_is_set(name);
-    if (is_in_maintenance && !maintenance_set(name, false, why))
+    bool was_known = is_in_pacemaker;
+    if (!forget(name, &was_known, why))
         return failure_or(why, CODE_HOST_STEP);
-    bool was_known = is_in_pacemaker || is_in_maintenance;
-    return forget_cpu(name, &was_known, why) &&
-           (was_known || failure(why, CODE_NO_HOST, "%s: no such host is known", name));
+    return was_known || failure(why, CODE_NO_HOST, "%s: no such host is known", name);
 }

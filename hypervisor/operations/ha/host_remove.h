@@ -6,5 +6,10 @@
 
 struct text;
 
-// False with one sentence in `why`.
+// All return false with one sentence in `why`.
 bool host_remove(const char *name, struct text *why);
+
+// The steps around `lunfs cluster remove`. A host that is unknown, or offline, is no failure.
+bool host_remove_check(const char *name, struct text *why);
+bool host_remove_is_online(const char *name);
+bool host_remove_records(const char *name, struct text *why);

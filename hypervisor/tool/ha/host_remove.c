@@ -20,9 +20,9 @@ static int run_host_remove(const struct cli_call *call)
 const struct cli_command tool_host_remove_command = {
     .name = "remove",
     .operands = "HOST",
-    .summary = "Forget a host that has been deleted from corosync.conf",
-    .notes =
-        "Removes it from Pacemaker, and deletes its maintenance mode and the record of its CPU.",
+    .summary = "Forget a host that another tool has taken out of corosync",
+    .notes = "Removes it from Pacemaker, and deletes its maintenance mode and the record of its "
+             "CPU. 'lunvm cluster remove' includes this.",
     .examples = "lunvm host remove n4\n",
     .options = {tool_outcome_options},
     .run = run_host_remove,

@@ -244,10 +244,25 @@ static void watch_mover(struct keeper_primary *primary)
         stop_mover(primary, CODE_STANDBY, "no checkpoint was sent for several seconds");
 }
 
+// Each event says twice as much as the last, so that a lasting fault does not flood the log.
+static void report_repairs(struct keeper *keeper)
+{
+    struct keeper_primary *primary = &keeper->primary;
+    unsigned long long count = primary->departure->epochs.repaired_pages;
+    if (count <= 2 * primary->reported_repairs)
+        return;
+    primary->reported_repairs = count;
+    vm_log("pages that differed on the standby, and were repaired: %llu", count);
+    vm_event(keeper->vm->directory, keeper->vm->id, EVENT_WARNING, "ft.repaired",
+             "had stale memory on its standby on %s, which was repaired (pages so far: %llu); "
+             "check the kernels and the memory of both hosts",
+             primary->departure->wish.name, count);
+}
+
 static void become_ready(struct keeper *keeper)
 {
     const char *standby = keeper->primary.departure->wish.name;
-    keeper->primary.awaited_until_ms = 0;
+    keeper->primary.awaited_until_ms = keeper->primary.reported_repairs = 0;
     set_state(keeper, PRIMARY_READY);
     vm_log("the standby on %s is ready", standby);
     vm_event(keeper->vm->directory, keeper->vm->id, EVENT_INFO, "ft.ready", "has a standby on %s",
@@ -262,6 +277,8 @@ static void on_tick(int none, short what, void *context)
     (void)none, (void)what;
     if (keeper->life.process > 0 && (keeper_is_ending(keeper) || !keeper_life_is_alive(keeper)))
         return; // keeper_primary_end follows
+    if (primary->state == PRIMARY_READY)
+        report_repairs(keeper);
     if (primary->state == PRIMARY_DECIDING)
         decide(keeper);
     else if (primary->mover == 0)

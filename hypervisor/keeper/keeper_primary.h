@@ -27,6 +27,7 @@ struct keeper_primary {
     uint64_t cut_off_ms; // how long it waits for a majority
     bool has_yielded;    // to this standby, which was logged
     struct event *timer;
+    uint64_t reported_repairs;
     uint64_t progress, waits_since_ms; // of the mover, as last seen; for that, or for a majority
     const char *cancelled;             // why the mover was killed; NULL: it was not
     int cancel_code;

@@ -69,7 +69,7 @@ static bool agree_to_stand_by(struct arrival *arrival)
     arrival->is_standby = true;
     arrival->timeout_ms =
         timeout_ms < DEPARTURE_TIMEOUT_MS_MAX ? timeout_ms : DEPARTURE_TIMEOUT_MS_MAX;
-    return section_put_number(&arrival->from, "standby", STANDBY_WIRE) &&
+    return section_put_number(&arrival->from, "standby", STANDBY_AUDITS) &&
            section_get(&arrival->from) &&
            (!section_is(&arrival->from, "wire") || take_wire(arrival));
 }

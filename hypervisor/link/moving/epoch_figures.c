@@ -29,6 +29,8 @@ void epoch_figures_to_json(const struct epoch_figures *figures, struct json_obje
     json_add_number(object, "epochs", all);
     json_add_number(object, "dirty_bytes", figures->dirty_bytes);
     json_add_number(object, "sent_bytes", figures->sent_bytes);
+    json_add_number(object, "compared_bytes", figures->compared_bytes);
+    json_add_number(object, "repaired_pages", figures->repaired_pages);
     json_add_number(object, "pause_us", figures->pause_us);
     json_add_number(object, "commit_us", figures->commit_us);
     json_add_number(object, "pause_median_us", pauses_us[count / 2]);

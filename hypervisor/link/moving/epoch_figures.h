@@ -12,7 +12,7 @@ enum { EPOCH_FIGURES_RECENT = 256 };
 
 struct epoch_figures {
     _Atomic uint64_t count, dirty_bytes, sent_bytes, pause_us, commit_us;
-    _Atomic uint64_t heartbeats;
+    _Atomic uint64_t heartbeats, compared_bytes, repaired_pages;
     _Atomic uint64_t recent_pauses_us[EPOCH_FIGURES_RECENT];
 };
 

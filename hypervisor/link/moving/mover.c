@@ -158,6 +158,7 @@ static bool ask_for_standby(struct mover *mover)
     if (!section_put_number(to, "standby", mover->departure->wish.timeout_ms) ||
         !section_expect(to, "standby"))
         return false;
+    mover->has_auditor = section_number(to) >= STANDBY_AUDITS;
     return section_number(to) >= STANDBY_WIRE ? section_put(to, "wire", &wire, sizeof(wire))
                                               : refuse_outdated(to);
 }

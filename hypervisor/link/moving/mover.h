@@ -41,6 +41,7 @@ struct mover {
     struct section_stream machine, to; // to the life's process; to the destination or the file
     struct hand_over hand_over;
     uint64_t offered_ns;
+    bool has_auditor; // the standby answers checksums
 };
 
 static inline bool mover_is_live(const struct mover *mover)

@@ -8,7 +8,8 @@
 
 #include "base/endian.h"
 
-enum { STANDBY_WIRE = 2 };
+// From STANDBY_AUDITS on, a standby also answers the checksums of memory_audit.h.
+enum { STANDBY_WIRE = 2, STANDBY_AUDITS = 3 };
 
 enum {
     // After a break of the link, beyond the timeout: a new standby waits so long for the same host,

@@ -42,8 +42,9 @@ static void explain(const struct vm *vm, const struct vm_runner *runner, struct 
 static void add_figures(struct json_object *status, struct json_object *answer)
 {
     static const char *const names[] = {
-        "since_s",         "left_bytes",   "epochs", "sent_bytes",   "pause_us",   "commit_us",
-        "pause_median_us", "pause_max_us", "losses", "copied_bytes", "dirty_bytes"};
+        "since_s",     "left_bytes",      "epochs",        "sent_bytes", "pause_us",
+        "commit_us",   "pause_median_us", "pause_max_us",  "losses",     "copied_bytes",
+        "dirty_bytes", "compared_bytes",  "repaired_pages"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         json_add_number(status, names[i], json_number(answer, names[i]));
     json_add_text(status, "last_loss", json_text_or(answer, "last_loss", NULL));

@@ -41,6 +41,8 @@ static void print_figures(struct json_object *status)
            (double)json_number(status, "pause_max_us") / us_per_ms);
     printf("commit       %.1f ms on average\n",
            (double)json_number(status, "commit_us") / us_per_ms / (double)epochs);
+    printf("compared     %llu MiB; %llu pages differed, and were repaired\n",
+           json_number(status, "compared_bytes") >> 20, json_number(status, "repaired_pages"));
 }
 
 static void print_member(struct json_object *status, const char *label, const char *name)

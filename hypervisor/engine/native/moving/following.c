@@ -12,6 +12,7 @@
 #include "hypervisor/engine/native/machine/checkpoint.h"
 #include "hypervisor/engine/native/machine/epoch_pace.h"
 #include "hypervisor/engine/native/moving/kept_memory.h"
+#include "hypervisor/engine/native/moving/memory_audit.h"
 #include "hypervisor/engine/native/moving/page_changes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/standby_wire.h"
@@ -91,6 +92,8 @@ static bool take_section(struct following *f, const struct page_store *store)
 {
     if (section_is(f->from, "beat"))
         return section_say(f->from, "beat");
+    if (section_is(f->from, "sums"))
+        return memory_audit_answer(f->from, f->ram);
     if (section_is(f->from, "twins"))
         return take_twins(f);
     return section_require(f->from, "changes") &&

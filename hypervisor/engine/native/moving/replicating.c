@@ -13,6 +13,7 @@
 #include "base/host/socket_files.h"
 #include "base/memory.h"
 #include "hypervisor/engine/native/machine/machine_epochs.h"
+#include "hypervisor/engine/native/moving/memory_audit.h"
 #include "hypervisor/engine/native/moving/page_changes.h"
 #include "hypervisor/engine/native/moving/sent_pages.h"
 #include "hypervisor/link/link.h"
@@ -34,6 +35,8 @@ struct replicating {
     struct change_sender sender;
     struct twin_wire *twins; // of this checkpoint
     size_t twin_count;
+    const struct remote_ram *ram;
+    struct memory_audit audit;
     unsigned open_beats;
     uint64_t heard_ms; // from the standby
 };
@@ -98,10 +101,24 @@ static bool send_copy(struct replicating *r, uint64_t page, const uint8_t *bytes
         return section_stream_fail(&r->mover->machine, "a checkpoint does not match this VM");
     if (is_cached_data(r, page))
         return send_cached_data(r, page, bytes);
-    const uint8_t *theirs = sent_pages_find(&r->sent_pages, page);
+    const uint8_t *theirs =
+        memory_audit_doubts(&r->audit, page) ? NULL : sent_pages_find(&r->sent_pages, page);
     bool is_sent = send_page(r, page, bytes, theirs);
     sent_pages_keep(&r->sent_pages, page, bytes);
     return is_sent;
+}
+
+// A page that the guest has given back is zeroes here, and no write has made it so.
+static bool send_repairs(struct replicating *r)
+{
+    const uint8_t *bytes;
+    for (unsigned i = 0; (bytes = memory_audit_take_stale(&r->audit, &i)) != NULL;) {
+        if (!send_page(r, r->audit.first + i, bytes, NULL))
+            return false;
+        sent_pages_keep(&r->sent_pages, r->audit.first + i, bytes);
+        r->mover->departure->epochs.repaired_pages += !memory_is_zero(bytes, PAGE);
+    }
+    return true;
 }
 
 // The beats show each side that the other works. Unchanged pages send nothing, and small changes of
@@ -110,6 +127,8 @@ static bool send_copies(struct replicating *r, uint64_t count)
 {
     struct section_stream *to = &r->mover->to;
     r->twin_count = 0;
+    if (memory_audit_pass_epoch(&r->audit, r->checkpoint.numbers, count) && !send_repairs(r))
+        return false;
     for (uint64_t i = 0; i < count; i++) {
         if (!send_copy(r, r->checkpoint.numbers[i], checkpoint_copy(&r->checkpoint, i)) ||
             ((i + 1) % CHANGES_BUSY_PAGES == 0 && !beat(r, OPEN_BEATS_MAX)))
@@ -131,19 +150,39 @@ static bool send_state(struct replicating *r, uint64_t bytes)
     return change_sender_flush(&r->sender);
 }
 
+// Until the first checkpoint the standby's memory is of no epoch.
+static bool audits(const struct replicating *r)
+{
+    return r->mover->has_auditor && r->mover->departure->epochs.count > 0;
+}
+
+static bool audit_if_due(struct replicating *r)
+{
+    struct section_stream *to = &r->mover->to;
+    if (!audits(r) || memory_audit_rest_ms(&r->audit, 1) > 0)
+        return true;
+    r->mover->departure->epochs.compared_bytes += (uint64_t)AUDIT_PAGES * PAGE;
+    return memory_audit_ask(&r->audit, r->ram, to) && hear(r, "sums") &&
+           memory_audit_take(&r->audit, to);
+}
+
 static bool await_checkpoint(struct replicating *r)
 {
     struct section_stream *machine = &r->mover->machine;
     int every_ms = (int)MIN(r->mover->departure->wish.timeout_ms / 4, EPOCH_LIMIT_MS);
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + CHECKPOINT_PATIENCE_MS;
-    while (poll(&(struct pollfd){machine->file, POLLIN, 0}, 1, every_ms) != 1) {
+    for (;;) {
+        if (!audit_if_due(r))
+            return false;
+        int rest_ms = audits(r) ? memory_audit_rest_ms(&r->audit, every_ms) : every_ms;
+        if (poll(&(struct pollfd){machine->file, POLLIN, 0}, 1, rest_ms) == 1)
+            return section_get(machine);
         if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
             return section_stream_fail(machine, "the VM process has made no checkpoint for %d s",
                                        CHECKPOINT_PATIENCE_MS / 1000);
-        if (!beat(r, 0))
+        if (rest_ms == every_ms && !beat(r, 0))
             return false;
     }
-    return section_get(machine);
 }
 
 // The standby reads nothing while it applies a large one, so the next could time out on its way.
@@ -218,6 +257,7 @@ void replicating_run(struct mover *mover, struct precopy *copy)
 {
     const struct departure_wish *wish = &mover->departure->wish;
     struct replicating r = {.mover = mover,
+                            .ram = &copy->ram,
                             .memory_pages = copy->ram.length / PAGE,
                             .sent_state = memory_new(CHECKPOINT_STATE_BYTES),
                             .twins = memory_new(TWINS_MAX * sizeof(*r.twins))};
@@ -235,6 +275,7 @@ void replicating_run(struct mover *mover, struct precopy *copy)
     }
     hear_last_word(mover);
     change_sender_deinit(&r.sender);
+    memory_audit_deinit(&r.audit);
     sent_pages_deinit(&r.sent_pages);
     checkpoint_unmap(&r.checkpoint);
     free(r.sent_state);

@@ -18,6 +18,7 @@
 #include "base/nbd/nbd_session.h"
 #include "base/nbd/nbd_socket.h"
 #include "fs/client/tool.h"
+#include "fs/nbd/tcp_peer.h"
 
 static void serve(int socket, struct nbd_export *export, pid_t server)
 {
@@ -58,10 +59,16 @@ void nbd_server_hold_signals(void)
 }
 
 // Whether a process was started.
-static bool admit(int listener, struct nbd_export *export)
+static bool admit(int listener, bool checks_user, struct nbd_export *export)
 {
     pid_t server = getpid();
     CLEANUP_CLOSE int socket = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    uid_t user = 0;
+    if (socket >= 0 && checks_user &&
+        !(tcp_peer_find_user(socket, &user) && (user == 0 || user == geteuid()))) {
+        tool_fail(TOOL_EXIT_OK, "refused a client of another user");
+        return false;
+    }
     pid_t child = socket >= 0 ? fork() : -1;
     if (child == 0) {
         close(listener);
@@ -71,7 +78,7 @@ static bool admit(int listener, struct nbd_export *export)
     return child > 0;
 }
 
-bool nbd_server_run(int listener, struct nbd_export *export)
+bool nbd_server_run(int listener, bool checks_user, struct nbd_export *export)
 {
     sigset_t held = held_signals();
     CLEANUP_CLOSE int signals = signalfd(-1, &held, SFD_CLOEXEC);
@@ -88,7 +95,7 @@ bool nbd_server_run(int listener, struct nbd_export *export)
             return true;
         while (count > 0 && waitpid(-1, NULL, WNOHANG) > 0)
             count--;
-        if (files[1].revents != 0 && admit(listener, export))
+        if (files[1].revents != 0 && admit(listener, checks_user, export))
             count++;
     }
 }

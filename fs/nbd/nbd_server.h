@@ -12,5 +12,6 @@ enum { NBD_CONNECTIONS_MAX = 64, NBD_HANDSHAKE_S_MAX = 10 };
 // created, which the caller can then always remove.
 void nbd_server_hold_signals(void);
 // Serves the listening socket until one of those signals comes. The connections end with this
-// process. Further clients wait while there are NBD_CONNECTIONS_MAX. False with errno.
-bool nbd_server_run(int listener, struct nbd_export *export);
+// process. Further clients wait while there are NBD_CONNECTIONS_MAX. With
+// `checks_user`, only root and our own user on this host are served over TCP. False with errno.
+bool nbd_server_run(int listener, bool checks_user, struct nbd_export *export);

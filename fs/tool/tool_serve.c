@@ -159,9 +159,10 @@ static int serve(struct served *served, const struct cli_call *call,
         return tool_fail(TOOL_EXIT_FAILURE, "cannot listen on %s: %s", where, strerror(-listener));
     if (where != NULL) // otherwise standard output may be the client's
         announce(served, call, where);
-    int status = nbd_server_run(listener, &served->export)
-                     ? TOOL_EXIT_OK
-                     : tool_fail(TOOL_EXIT_FAILURE, "cannot serve: %s", strerror(errno));
+    int status =
+        nbd_server_run(listener, port != NULL && strchr(port, ':') == NULL, &served->export)
+            ? TOOL_EXIT_OK
+            : tool_fail(TOOL_EXIT_FAILURE, "cannot serve: %s", strerror(errno));
     if (path != NULL)
         unlink(path);
     return status;
@@ -198,7 +199,8 @@ static const struct cli_option serve_options[] = {
      .help = "Listen on a Unix socket, to which only the same user can connect"},
     {.name = "listen",
      .value = "[ADDRESS:]PORT",
-     .help = "Listen on TCP, without authentication or encryption (default address: 127.0.0.1)"},
+     .help = "Listen on TCP, for this user on 127.0.0.1; with ADDRESS, for all who reach it, "
+             "without authentication or encryption"},
     {.name = "raw", .help = "Serve a VHD or VHDX file as it is, not the disk that it contains"},
     {0},
 };

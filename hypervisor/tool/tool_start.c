@@ -57,7 +57,8 @@ static int run_restore(const struct cli_call *call)
 static const struct cli_option start_options[] = {
     {.name = "force",
      .help = "Boot a saved VM and discard its saved state",
-     .details = "Also boot a VM whose disk is the parent of another, which then no longer opens."},
+     .details = "For a VM that is not saved: boot it although its disk is the parent of another, "
+                "which then no longer opens."},
     {0},
 };
 

@@ -406,13 +406,28 @@ bool vm_uses_check_not_parent(const char *disk, struct text *why)
 }
 
 // Only the disk's own volume is asked, and a doubt does not count: a VM must start on a bad day.
-static bool may_start_with(void *why, const struct vm_use *use)
+static bool is_no_parent(void *why, const struct vm_use *use)
 {
     CLEANUP_PATHS struct paths volume = {.count = 0};
     CLEANUP_FREE char *real = realpath(use->file, NULL);
     const struct vm_uses_query query = {.path = real, .volumes = &volume, .counts = is_parent};
     struct checking checking = {.query = &query, .why = why};
-    TEXT(ignored, 1);    // a doubt does not keep the VM down
+    TEXT(ignored, 1); // a doubt does not keep the VM down
+    if (use->is_pending || real == NULL || use->kind != VM_USE_DISK || !is_image(real))
+        return true;
+    mount_type_find_volume(real, &volume);
+    vm_uses_find(&query, refuse, &checking, &ignored);
+    return !checking.is_used;
+}
+
+bool vm_uses_check_no_parent(const struct vm *vm, struct text *why)
+{
+    return vm_uses_list(vm, is_no_parent, why);
+}
+
+static bool may_start_with(void *why, const struct vm_use *use)
+{
+    CLEANUP_FREE char *real = realpath(use->file, NULL);
     if (use->is_pending) // a change does not keep a VM down
         return true;
     if (real != NULL && strstr(real, "/" MACHINE_SNAPSHOTS "/replica-") != NULL) {
@@ -427,11 +442,7 @@ static bool may_start_with(void *why, const struct vm_use *use)
                   use->file);
         return false;
     }
-    if (real == NULL || use->kind != VM_USE_DISK || !is_image(real))
-        return true;
-    mount_type_find_volume(real, &volume);
-    vm_uses_find(&query, refuse, &checking, &ignored);
-    return !checking.is_used;
+    return is_no_parent(why, use);
 }
 
 bool vm_uses_check_start(const struct vm *vm, struct text *why)

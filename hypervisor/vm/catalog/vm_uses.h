@@ -66,6 +66,7 @@ bool vm_uses_check_none(const struct vm_uses_query *query, struct text *why);
 bool vm_uses_check_unshared(const struct vm *vm, struct text *why);
 // A parent that is changed no longer fits its children.
 bool vm_uses_check_not_parent(const char *disk, struct text *why);
-// None of its disks is known to be a parent, and it uses no file in a state of replication or
-// in an annex.
+// None of its disks is known to be a parent.
+bool vm_uses_check_no_parent(const struct vm *vm, struct text *why);
+// The same, and it uses no file in a state of replication or in an annex.
 bool vm_uses_check_start(const struct vm *vm, struct text *why);

@@ -56,3 +56,4 @@ extern const struct check space_checks[];
 extern const struct check exports_checks[];
 extern const struct check module_checks[];
 extern const struct check boot_checks[];
+extern const struct check logins_checks[];

@@ -139,6 +139,12 @@ static void check_pending(const struct host_facts *host, const struct volume_fac
         struct json_object *node = json_element(nodes, "nodes", i);
         if (json_flag(node, "member") || !json_flag(node, "fencing"))
             continue;
+        uint64_t usual_ms = json_number(nodes, "fence_ms");
+        if (usual_ms > 0 && json_number(node, "heartbeat_age_ms") <= usual_ms) {
+            check_finding(CHECK_NOTE, "%s has failed and is being fenced, which takes up to %llu s",
+                          json_text(node, "name"), (unsigned long long)(usual_ms + 999) / 1000);
+            continue;
+        }
         check_finding(CHECK_ERROR, "%s has failed and is not fenced yet: its files are locked",
                       json_text(node, "name"));
         check_remedy("lunfs nodes %s shows the progress. To end the wait, power the host off, and "

@@ -18,7 +18,7 @@ enum { CHECK_TIMEOUT_MS = 10000, SENTENCE_BYTES = 2048 };
 static const struct check *const tables[] = {
     daemon_checks,  paths_checks,  timeouts_checks, fencing_checks, corosync_checks,
     ports_checks,   clocks_checks, versions_checks, libvirt_checks, space_checks,
-    exports_checks, module_checks, boot_checks,
+    exports_checks, module_checks, boot_checks,     logins_checks,
 };
 
 static const struct {

@@ -34,8 +34,8 @@ _directory_configure() {
     printf 'account %s\n' 'sufficient pam_localuser.so' "required $module" > /etc/pam.d/common-account
 }
 
-directory_start() {
-    local node
+# Only slapd.
+directory_serve() {
     [ "$(findmnt --noheadings --output SOURCE /etc | tail -n 1)" = lunfs-test ] || fail "/etc is not private"
     # slapd needs the libldap of its own version, which the host may not have yet.
     LD_LIBRARY_PATH=$(find "$BUILD"/unpacked/{slapd,libnss-ldapd,libldap*} -type d -name '*-linux-gnu' | paste -sd :)
@@ -47,6 +47,11 @@ directory_start() {
     directory_member add lunvm-admin ada
     directory_member add 'Shop Team' ben
     directory_member add 'Shop Team' cleo
+}
+
+directory_start() {
+    local node
+    directory_serve
     for node in "${HOSTS[@]}"; do
         _web_daemon "$node" nslcd "$BUILD/unpacked/nslcd/usr/sbin/nslcd" --nofork
         wait_until 30 "the directory on $node" on "$node" id ada

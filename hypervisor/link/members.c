@@ -2,6 +2,7 @@
 #include "hypervisor/link/members.h"
 
 #include <corosync/quorum.h>
+#include <corosync/votequorum.h>
 
 #include "base/cleanup.h"
 #include "base/host/corosync_map.h"
@@ -17,6 +18,17 @@ static bool is_quorate(void)
     quorum_getquorate(quorum, &quorate);
     quorum_finalize(quorum);
     return quorate != 0;
+}
+
+unsigned members_count_spare_votes(void)
+{
+    struct votequorum_info info = {0};
+    votequorum_handle_t handle;
+    if (votequorum_initialize(&handle, NULL) != CS_OK)
+        return 0;
+    cs_error_t result = votequorum_getinfo(handle, 0, &info);
+    votequorum_finalize(handle);
+    return result == CS_OK && info.total_votes > info.quorum ? info.total_votes - info.quorum : 0;
 }
 
 void members_read(struct members *members)

@@ -13,3 +13,5 @@ struct members {
 
 // Without corosync no node is online.
 void members_read(struct members *members);
+// How many more may be lost without the loss of quorum. 0 if corosync does not say.
+unsigned members_count_spare_votes(void);

@@ -157,18 +157,8 @@ bool network_store(const struct network *network, struct text *why)
 bool network_refresh(struct text *why)
 {
     RECORD(record);
-    HOST_COPY(copy);
-    if (!record_find(&record, &network_records, network_records.only_name, why))
-        return false;
-    if (record.value == NULL) {
-        host_copy_remove(&network_records);
-        return true;
-    }
-    host_copy_of(&record, &copy);
-    if (host_copy_keep(&network_records, &copy))
-        return true;
-    text_fail(why, code_of_errno(errno), "%s: %s", network_records.host_copy, strerror(errno));
-    return false;
+    return record_find(&record, &network_records, network_records.only_name, why) &&
+           host_copy_follow(&record, why);
 }
 
 struct network network_recall(void)

@@ -221,6 +221,7 @@ static bool admit(struct inventory *inventory, const struct cib *cib, const stru
     int tolerance = resources_get_tolerance(cib);
     TEXT(problem, WHY_BYTES);
     entry->demand_bytes = vm_demand_bytes(changed);
+    entry->pending_bytes = entry->demand_bytes - vm_present_demand_bytes(changed);
     entry->reserved_bytes = vm_reserved_bytes(changed);
     if (!grows || admission_check(&inventory->model, tolerance, &problem))
         return true;

@@ -26,11 +26,14 @@
 #include "hypervisor/link/network.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/ha/ha_rules.h"
 #include "hypervisor/manage/ha/watcher.h"
 #include "hypervisor/manage/host/cpu_cluster.h"
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/manage/settings/saved_protection.h"
 #include "hypervisor/manage/tolerance/standby_service.h"
+#include "hypervisor/operations/ha/overcommit_change.h"
+#include "hypervisor/operations/ha/preferences.h"
 #include "hypervisor/operations/recovery/recover.h"
 #include "hypervisor/service/incoming.h"
 #include "hypervisor/service/job_starter.h"
@@ -48,6 +51,7 @@ enum {
     ACCEPT_AGAIN_MS = 100,
     MONITOR_AGAIN_S = 30,
     TEND_S = 30,
+    MOVE_AGAIN_S = 1800,
     RECOVER_S = 10,
     RECOVER_LIMIT_MS = 300000,
     SETTLED_S = 600, // a worker that ends after so long has a new failure
@@ -63,7 +67,7 @@ struct worker {
     struct vm_log_once failure;
 };
 
-enum { WATCHER, STANDBYS, MONITOR, CONVERSION, JOBS, SETTINGS, RECOVERY, WORKERS };
+enum { WATCHER, STANDBYS, MONITOR, CONVERSION, PLACEMENT, JOBS, SETTINGS, RECOVERY, WORKERS };
 
 struct service {
     const struct service_config *config;
@@ -121,6 +125,24 @@ static void run_conversion(const struct service_config *config)
         TEXT(why, STORE_WHY_BYTES);
         if (!ha_convert(&vm_log_remarks, &why))
             vm_log_once(&failure, "cannot convert Pacemaker's configuration: %s", why.bytes);
+    }
+}
+
+// A migration that has failed is not tried again at once.
+static void run_placement(const struct service_config *)
+{
+    for (struct vm_log_once failure = {0};; sleep(TEND_S)) {
+        TEXT(why, STORE_WHY_BYTES);
+        bool has_any;
+        if ((overcommit_follow(&why) && ha_rules_find_preferences(&has_any, &why) &&
+             (!has_any || preferences_tend(&vm_log_remarks, &why))) ||
+            why.code == CODE_NO_VOLUME) {
+            failure = (struct vm_log_once){0};
+            continue;
+        }
+        vm_log_once(&failure, "cannot follow the settings for placing VMs: %s", why.bytes);
+        if (why.code == CODE_MOVE)
+            sleep(MOVE_AGAIN_S);
     }
 }
 
@@ -405,6 +427,7 @@ void service_run(const struct service_config *config, struct text *why)
                                  .again_s = MONITOR_AGAIN_S},
                     [CONVERSION] = {"the conversion of the HA settings", run_conversion,
                                     .first_s = TEND_S, .again_s = TEND_S},
+                    [PLACEMENT] = {"the placement of VMs", run_placement},
                     [JOBS] = {"the starter of jobs", run_jobs, .first_s = 0, .again_s = 1},
                     [SETTINGS] = {"the care of the settings", run_settings, .first_s = TEND_S,
                                   .again_s = TEND_S},

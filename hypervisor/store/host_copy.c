@@ -107,3 +107,17 @@ bool host_copy_keep(const struct record_kind *kind, const struct host_copy *copy
     content.bytes = json_record_encode(packed, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     return folder >= 0 && draft_replace(folder, name_of(kind), &content) == 0;
 }
+
+bool host_copy_follow(const struct record *record, struct text *why)
+{
+    HOST_COPY(copy);
+    if (record->value == NULL) {
+        host_copy_remove(record->kind);
+        return true;
+    }
+    host_copy_of(record, &copy);
+    if (host_copy_keep(record->kind, &copy))
+        return true;
+    text_fail(why, code_of_errno(errno), "%s: %s", record->kind->host_copy, strerror(errno));
+    return false;
+}

@@ -26,6 +26,9 @@ bool host_copy_check(const struct record_kind *kind, const struct host_copy *cop
 // Sets `*copy` to the record as it is now.
 void host_copy_of(const struct record *record, struct host_copy *copy);
 
+// Makes the copy equal to a record that has just been found, or found missing.
+bool host_copy_follow(const struct record *record, struct text *why);
+
 // As one object, which is the caller's, and back. A copy that release 0.3.0 has stored
 // lacks "store".
 struct json_object *host_copy_pack(const struct host_copy *copy);

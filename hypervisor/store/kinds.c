@@ -117,6 +117,18 @@ const struct record_kind network_records = {
     .host_copy = "/var/lib/lunvm/migration-network.json",
 };
 
+const struct record_kind overcommit_records = {
+    .folder = "memory",
+    .noun = "overcommit ratio",
+    .list = "lunvm host overcommit",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .only_name = "overcommit",
+    .lock = "lock",
+    .is_setting = true,
+    .host_copy = "/var/lib/lunvm/overcommit.json",
+};
+
 // While high availability is on, a saved file has them among its other settings.
 const struct record_kind ha_records = {
     .folder = "ha",
@@ -178,9 +190,10 @@ const struct record_kind recovery_records = {
 };
 
 const struct record_kind *const record_kinds[] = {
-    &place_records,    &backup_job_records, &alert_records,    &people_records,     &token_records,
-    &plan_records,     &task_records,       &network_records,  &setup_records,      &ha_records,
-    &schedule_records, &cpu_records,        &recovery_records, &revocation_records, NULL};
+    &place_records,    &backup_job_records, &alert_records,      &people_records,
+    &token_records,    &plan_records,       &task_records,       &network_records,
+    &setup_records,    &ha_records,         &schedule_records,   &cpu_records,
+    &recovery_records, &revocation_records, &overcommit_records, NULL};
 
 const struct record_kind *record_kind_of_folder(const char *folder)
 {

@@ -39,7 +39,7 @@ struct record_kind {
 
 extern const struct record_kind place_records, backup_job_records, alert_records, people_records,
     token_records, revocation_records, plan_records, task_records, network_records, setup_records,
-    recovery_records, ha_records, schedule_records, cpu_records;
+    recovery_records, ha_records, schedule_records, cpu_records, overcommit_records;
 extern const struct record_kind *const record_kinds[]; // until NULL
 
 // NULL if this release has no such kind.

@@ -118,7 +118,10 @@ static int run_host_shutdown(const struct cli_call *call)
                               timeout_ms,
                               "No VM runs on the hosts that are up. Power them off, in any order.");
     vm_log_begin();
-    return host_guests_stop(timeout_ms, extension_ms) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    bool is_done = cli_has(call, "before-pacemaker")
+                       ? host_guests_stop_unmigrated(timeout_ms, extension_ms)
+                       : host_guests_stop(timeout_ms, extension_ms);
+    return is_done ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 static int run_host_start(const struct cli_call *call)
@@ -159,6 +162,7 @@ const struct cli_command tool_host_shutdown_command = {
          .value = "TIME",
          .help = "Let that copying extend --timeout up to this time after the host's shutdown has "
                  "begun (default: 25min, or not at all if --timeout is given)"},
+        {.name = "before-pacemaker", .is_hidden = true},
         {.name = "all-hosts", .help = "On all hosts, before the whole cluster is powered off"})},
     .run = run_host_shutdown,
 };

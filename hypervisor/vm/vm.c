@@ -134,7 +134,7 @@ uint64_t vm_limit_bytes(const struct vm *vm)
     return said != 0 && said < all && !has_pinned_memory(vm) ? said : all;
 }
 
-static uint64_t present_demand_bytes(const struct vm *vm)
+uint64_t vm_present_demand_bytes(const struct vm *vm)
 {
     return vm_reserved_bytes(vm) != 0 ? vm_reserved_bytes(vm) : vm_limit_bytes(vm);
 }
@@ -142,7 +142,7 @@ static uint64_t present_demand_bytes(const struct vm *vm)
 uint64_t vm_demand_bytes(const struct vm *vm)
 {
     if (vm->pending == NULL)
-        return present_demand_bytes(vm);
+        return vm_present_demand_bytes(vm);
     struct vm next = {.machine = vm->machine, .memory = vm->memory};
     uint64_t bytes = memory_of(json_object_object_get(vm->pending, "memory_bytes"));
     next.machine.memory_bytes = bytes != 0 ? bytes : vm_memory_bytes(vm);
@@ -150,7 +150,7 @@ uint64_t vm_demand_bytes(const struct vm *vm)
     if (strcmp(json_text(vm->pending, "pages"), guest_pages_names[GUEST_PAGES_HUGETLB]) == 0)
         next.machine.pages = GUEST_PAGES_HUGETLB;
     next.machine.hardware.passed_count += *json_text(vm->pending, "passthrough") != '\0';
-    return MAX(present_demand_bytes(vm), present_demand_bytes(&next));
+    return MAX(vm_present_demand_bytes(vm), vm_present_demand_bytes(&next));
 }
 
 uint64_t vm_reserved_bytes(const struct vm *vm)

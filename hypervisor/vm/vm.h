@@ -153,6 +153,8 @@ uint64_t vm_reserved_bytes(const struct vm *vm);
 // What a restart needs: the reservation, or without one its limit. With pending changes it is the
 // larger of the two values, because the restart may have to do without them.
 uint64_t vm_demand_bytes(const struct vm *vm);
+// The same without pending changes, which is what a live migration needs.
+uint64_t vm_present_demand_bytes(const struct vm *vm);
 
 #define VM_RUN           "/run/lunvm"
 #define VM_RUN_LINK      "directory" // in the run folder of a running VM, to its directory

@@ -34,7 +34,8 @@ static uint64_t below(uint64_t limit)
 static void begin(int hosts, uint64_t capacity)
 {
     static const char *const names[] = {"a", "b", "c", "d"};
-    model = (struct model){.host_count = hosts, .vms = vms, .rules = rules};
+    model =
+        (struct model){.host_count = hosts, .vms = vms, .rules = rules, .overcommit_percent = 100};
     for (int i = 0; i < hosts; i++)
         model.hosts[i] =
             (struct model_host){.name = names[i % 4], .capacity = {capacity, capacity, capacity}};
@@ -101,8 +102,118 @@ static void test_choice(void **state)
     rules[0] = (struct model_rule){MODEL_APART, db, web};
     vms[big].demand_bytes = 900;
     assert_int_equal(choose(web, &why), MODEL_NOWHERE);
-    assert_string_equal(why.bytes, "a runs db, which must be apart from web; b has 100 B of memory "
-                                   "left, and needs 200 B; c is down");
+    assert_string_equal(why.bytes,
+                        "a runs db, which must be apart from web; b has 100 B of memory "
+                        "left, and needs 200 B (see `lunvm host overcommit`); c is down");
+}
+
+static bool admits(size_t vm, int host)
+{
+    struct layout layout;
+    layout_init(&layout, &model);
+    bool is_admitted = layout_admits(&layout, vm, host, NULL);
+    layout_deinit(&layout);
+    return is_admitted;
+}
+
+static void test_one_rule_with_and_without_protection(void **)
+{
+    for (int is_protected = 0; is_protected < 2; is_protected++) {
+        begin(2, CAPACITY);
+        size_t x = add_vm("x", 0, 600, 0), y = add_vm("y", 1, 600, 0);
+        vms[x].is_protected = vms[y].is_protected = is_protected;
+        assert_false(admits(x, 1));
+        vms[x].pending_bytes = vms[y].pending_bytes = 100;
+        assert_true(admits(x, 1));
+        vms[x].pending_bytes = vms[y].pending_bytes = 0;
+        model.overcommit_percent = 119;
+        assert_false(admits(x, 1));
+        model.overcommit_percent = 120;
+        assert_true(admits(x, 1));
+        model.overcommit_percent = 0;
+        assert_true(admits(x, 1));
+        vms[x].reserved_bytes = vms[y].reserved_bytes = 600;
+        assert_false(admits(x, 1));
+    }
+}
+
+static void test_restarts_overcommit_by_the_ratio(void **)
+{
+    struct layout layout;
+    TEXT(why, WHY_BYTES);
+    begin(2, CAPACITY);
+    add_vm("x", 0, 600, 0);
+    add_vm("y", 0, 601, 0);
+    model.overcommit_percent = 0;
+    assert_false(admission_check(&model, 1, &why));
+    layout_init(&layout, &model);
+    model.restart_percent = layout_fullest_percent(&layout);
+    layout_deinit(&layout);
+    assert_true(admission_check(&model, 1, &why));
+    model.overcommit_percent = 110;
+    assert_false(admission_check(&model, 1, &why));
+}
+
+// Returns the number of moves.
+static size_t follow_preferences(void)
+{
+    struct layout layout;
+    size_t count = 0;
+    layout_init(&layout, &model);
+    for (size_t vm = 0, quiet = 0; quiet < model.vm_count; vm = (vm + 1) % model.vm_count) {
+        int host = rules_find_preferred(&layout, vm);
+        quiet = host == MODEL_NOWHERE ? quiet + 1 : 0;
+        if (host != MODEL_NOWHERE)
+            layout_move_group(&layout, vm, host);
+        count += host != MODEL_NOWHERE;
+        assert_true(count <= 2 * model.rule_count + model.vm_count);
+    }
+    for (size_t vm = 0; vm < model.vm_count; vm++)
+        vms[vm].host = layout.host_of[vm];
+    layout_deinit(&layout);
+    return count;
+}
+
+static void test_preferences_block_nothing(void **)
+{
+    struct restart each[3] = {{.is_wanted = true}, {.is_wanted = true}, {.is_wanted = true}};
+    TEXT(why, WHY_BYTES);
+    begin(3, CAPACITY);
+    size_t x = add_vm("x", 0, 1, 0), y = add_vm("y", 1, 1, 0), z = add_vm("z", 2, 1, 900);
+    add_rule(MODEL_PREFER_APART, x, y);
+    model.hosts[0].unusable = "is in maintenance mode";
+    assert_int_equal(choose(x, &why), 2);
+    add_rule(MODEL_PREFER_APART, y, z);
+    add_rule(MODEL_PREFER_APART, z, x);
+    vms[x].host = choose(x, &why);
+    assert_int_equal(vms[x].host, 1);
+    assert_int_equal(follow_preferences(), 0);
+    model.hosts[0].unusable = NULL;
+    vms[y].preferred_hosts = model_host_bit(0);
+    follow_preferences();
+    assert_int_equal(1 << vms[x].host | 1 << vms[y].host | 1 << vms[z].host, 7);
+    restart_decide(&model, each);
+    for (size_t vm = 0; vm < 3; vm++)
+        assert_int_not_equal(each[vm].next, MODEL_NOWHERE);
+    model.rule_count = 0;
+    vms[z].preferred_hosts = model_host_bit(vms[x].host);
+    restart_decide(&model, each);
+    assert_int_equal(each[z].next, vms[x].host);
+}
+
+static void test_following_preferences_ends(void **)
+{
+    seed = 1;
+    for (int round = 0; round < 500; round++) {
+        begin(2 + (int)below(3), CAPACITY);
+        for (int i = 0; i < 12; i++)
+            vms[add_vm("v", (int)below((uint64_t)model.host_count), below(200), 0)]
+                .preferred_hosts = below(2) * below(1U << model.host_count);
+        for (size_t i = 0; i < 11; i++)
+            add_rule(below(5) == 0 ? MODEL_WITH : MODEL_PREFER_APART, i, i + 1 + below(11 - i));
+        follow_preferences();
+        assert_int_equal(follow_preferences(), 0);
+    }
 }
 
 static void expect_contradiction(size_t vm, const char *sentence)
@@ -276,7 +387,8 @@ static void test_standby(void **state)
     layout_init(&layout, &model);
     assert_int_equal(layout_choose_standby(&layout, db, 0, &why), 2);
     assert_int_equal(layout_choose_standby(&layout, db, model_host_bit(2), &why), MODEL_NOWHERE);
-    assert_string_equal(why.bytes, "b has 700 B of memory left, and needs 800 B");
+    assert_string_equal(
+        why.bytes, "b has 700 B of memory left, and needs 800 B (see `lunvm host overcommit`)");
     layout_deinit(&layout);
 
     // Its memory counts for all others, but not a second time for its own VM.
@@ -312,10 +424,17 @@ static int measure(void)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_choice),    cmocka_unit_test(test_rules),
-        cmocka_unit_test(test_admission), cmocka_unit_test(test_restart),
-        cmocka_unit_test(test_planner),   cmocka_unit_test(test_large_cluster_settles),
+        cmocka_unit_test(test_choice),
+        cmocka_unit_test(test_rules),
+        cmocka_unit_test(test_admission),
+        cmocka_unit_test(test_restart),
+        cmocka_unit_test(test_planner),
+        cmocka_unit_test(test_large_cluster_settles),
         cmocka_unit_test(test_standby),
+        cmocka_unit_test(test_one_rule_with_and_without_protection),
+        cmocka_unit_test(test_restarts_overcommit_by_the_ratio),
+        cmocka_unit_test(test_preferences_block_nothing),
+        cmocka_unit_test(test_following_preferences_ends),
     };
     if (argc == 2 && strcmp(argv[1], "--measure") == 0)
         return measure();

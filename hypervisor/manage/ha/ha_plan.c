@@ -182,6 +182,22 @@ static void settle_arrivals(struct ha_plan *plan)
     }
 }
 
+// By the VMs' homes, which outlast a failure of all hosts: what has run together restarts.
+static void read_limits(struct ha_plan *plan, const struct cib *cib)
+{
+    struct layout layout;
+    plan->model.overcommit_percent = resources_get_overcommit(cib);
+    if (!resources_follow_load(cib))
+        return;
+    layout_init(&layout, &plan->model);
+    for (size_t vm = 0; vm < plan->model.vm_count; vm++) {
+        if (!plan->each[vm].is_wanted)
+            layout_move(&layout, vm, MODEL_NOWHERE);
+    }
+    plan->model.restart_percent = layout_fullest_percent(&layout);
+    layout_deinit(&layout);
+}
+
 void ha_plan_init(struct ha_plan *plan, const struct cib *cib)
 {
     *plan = (struct ha_plan){.is_busy = false};
@@ -191,6 +207,7 @@ void ha_plan_init(struct ha_plan *plan, const struct cib *cib)
     for (int host = 0; host < plan->model.host_count; host++)
         read_status(plan, cib, host);
     settle_arrivals(plan);
+    read_limits(plan, cib);
     restart_decide(&plan->model, plan->each);
 }
 
@@ -264,6 +281,22 @@ bool ha_plan_admit(struct cib *cib, struct xml *resource, const char *host, stru
         restart_explain(&layout, vm, ~model_host_bit(here), why);
     layout_deinit(&layout);
     return fits;
+}
+
+bool ha_plan_may_go(const struct cib *cib, const struct xml *resource, const char *host)
+{
+    const char *next = resources_get_plan(cib, resource).next;
+    if (next != NULL)
+        return strcmp(next, host) == 0;
+    CLEANUP_HA_PLAN struct ha_plan plan;
+    struct layout layout;
+    ha_plan_init(&plan, cib);
+    ha_plan_layout(&plan, &layout);
+    int index = ha_plan_find_host(&plan, host);
+    bool may = index != MODEL_NOWHERE &&
+               layout_suits(&layout, ha_plan_find_vm(&plan, resource), index, NULL);
+    layout_deinit(&layout);
+    return may;
 }
 
 bool ha_plan_may_stay(const struct cib *cib, const struct xml *resource, const char *host)

@@ -37,6 +37,9 @@ void ha_plan_renew(struct cib *cib);
 // Whether Pacemaker may start the VM on that host. If the plan has not said so but allows it, the
 // host becomes the VM's home in `cib`. False with a phrase in `why`.
 bool ha_plan_admit(struct cib *cib, struct xml *resource, const char *host, struct text *why);
+// Whether a host that shuts down may migrate the VM there: to its next host, or without one to any
+// that a command could.
+bool ha_plan_may_go(const struct cib *cib, const struct xml *resource, const char *host);
 // Whether Pacemaker has no reason to take the VM off that host.
 bool ha_plan_may_stay(const struct cib *cib, const struct xml *resource, const char *host);
 // Whether Pacemaker has yet to fence a failed host, or to restart a VM that has crashed or lost its

@@ -19,7 +19,8 @@ const struct layout vm_rules_layout =
            MEMBER(directory, LAYOUT_STRING, .is_required = true), MEMBER(never, LAYOUT_FLAG),
            MEMBER(at_boot, LAYOUT_FLAG, .fallback = true), MEMBER(priority, LAYOUT_STRING),
            MEMBER(hosts, LAYOUT_TEXTS), RULE("after", AFTER), RULE("with", WITH),
-           RULE("apart", APART), POLICY("on_isolation", ON_ISOLATION),
+           RULE("apart", APART), RULE("prefer_apart", PREFER_APART),
+           MEMBER(prefer_hosts, LAYOUT_TEXTS), POLICY("on_isolation", ON_ISOLATION),
            POLICY("lun_loss_timeout", LUN_LOSS_TIMEOUT), POLICY("on_watchdog", ON_WATCHDOG),
            POLICY("on_panic", ON_PANIC), POLICY("max_restarts", MAX_RESTARTS),
            POLICY("restart_period", RESTART_PERIOD), POLICY("ready_delay", READY_DELAY),
@@ -55,6 +56,19 @@ bool ha_rules_save(struct ha_record *held, struct text *why)
     CLEANUP_JSON struct json_object *value = layout_write(&ha_rules_layout, &held->rules);
     return json_object_equal(value, held->record.value) ||
            record_store(&held->record, &ha_rules_layout, &held->rules, why);
+}
+
+bool ha_rules_find_preferences(bool *has_any, struct text *why)
+{
+    HA_RECORD(held);
+    *has_any = false;
+    if (!ha_rules_load(&held, false, why))
+        return false;
+    for (size_t i = 0; !held.rules.is_off && i < held.rules.vms.count; i++) {
+        const struct vm_rules *entry = ha_rules_at(&held.rules, i);
+        *has_any |= entry->prefer_hosts.count > 0 || entry->others[MODEL_PREFER_APART].count > 0;
+    }
+    return true;
 }
 
 struct vm_rules *ha_rules_at(const struct ha_rules *rules, size_t index)
@@ -121,6 +135,7 @@ void ha_rules_read(const struct cib *cib, const struct xml *resource, struct vm_
     layout_string_set(&found->priority, priority_name(cib_get(resource, CIB_META, "priority")));
     found->at_boot = resources_get_ticket(cib, resource) == NULL;
     resources_get_hosts(cib, resource, &found->hosts);
+    resources_get_preferred(resource, &found->prefer_hosts);
     for (int name = 0; name < POLICIES; name++)
         layout_string_set(
             &found->policies[name],
@@ -149,6 +164,8 @@ uint32_t ha_rules_digest(const struct vm_rules *entry)
         sum += digest_item(entry, "priority", priority);
     for (size_t i = 0; i < entry->hosts.count; i++)
         sum += digest_item(entry, "hosts", entry->hosts.each[i]);
+    for (size_t i = 0; i < entry->prefer_hosts.count; i++)
+        sum += digest_item(entry, "prefer_hosts", entry->prefer_hosts.each[i]);
     for (int kind = 0; kind < HA_RULE_KINDS; kind++) {
         for (size_t i = 0; i < entry->others[kind].count; i++)
             sum += digest_item(entry, ha_rule_names[kind], entry->others[kind].each[i]);
@@ -218,6 +235,7 @@ static bool set_own(const struct vm_rules *entry, struct cib *cib, struct xml *r
     cib_set(cib, resource, CIB_META, "priority", priority_number(entry->priority));
     resources_set_ticket(cib, resource, !entry->at_boot);
     resources_set_hosts(cib, resource, &entry->hosts);
+    resources_set_preferred(cib, resource, &entry->prefer_hosts);
     for (int name = 0; name < POLICIES; name++) {
         if (!resources_set_policy(cib, resource, policy_action(name), policy_parameter(name),
                                   entry->policies[name]) &&

@@ -20,6 +20,7 @@ struct vm_rules {
     // IDs, by enum model_rule_kind. Only the VM that was given a "with" or an "apart" lists it.
     struct paths others[HA_RULE_KINDS];
     struct paths hosts; // empty: all
+    struct paths prefer_hosts;
     uint64_t deleted_s; // when the VM went to the trash, or 0
 };
 
@@ -46,6 +47,9 @@ void ha_record_close(struct ha_record *held);
 bool ha_rules_load(struct ha_record *held, bool takes, struct text *why);
 // Writes only what has changed.
 bool ha_rules_save(struct ha_record *held, struct text *why);
+
+// Much cheaper than a look at Pacemaker's configuration.
+bool ha_rules_find_preferences(bool *has_any, struct text *why);
 
 struct vm_rules *ha_rules_at(const struct ha_rules *rules, size_t index);
 // NULL if that VM has no entry.

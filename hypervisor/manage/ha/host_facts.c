@@ -176,7 +176,9 @@ static void record_other_vms(struct cib *cib, const struct facts *facts)
             continue;
         }
         if (vm_load_briefly(&vm, directory, &why)) {
-            start_checks_pass(&vm, START_FORECAST, &why);
+            CLEANUP_PATHS struct paths volumes = {.count = 0};
+            if (start_checks_pass(&vm, START_FORECAST, &why))
+                protection_list_volumes(cib, &vm, &volumes, &why);
             vm_unload(&vm);
         }
         set_objection(cib, facts, resource, &why);

@@ -17,7 +17,9 @@
 #include "hypervisor/manage/cluster/host_report.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/memory/overcommit.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
@@ -87,6 +89,8 @@ static void read_vm(struct inventory *inventory, size_t index, bool is_eager,
         paths_add(&inventory->astray, directory);
     entry->reserved_bytes = vm_reserved_bytes(&vm);
     entry->demand_bytes = vm_demand_bytes(&vm);
+    if (runner.is_running)
+        entry->pending_bytes = entry->demand_bytes - vm_present_demand_bytes(&vm);
     entry->load[MODEL_MEMORY] = entry->demand_bytes;
     if (runner.is_running && !is_eager) {
         run_record_read(&vm, &record);
@@ -205,7 +209,15 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
     }
     take_running(inventory, index, report);
     take_standbys(inventory, index, report);
-    take_load(inventory, index, report);
+}
+
+static bool has_vms(const struct model *model, int host)
+{
+    for (size_t i = 0; i < model->vm_count; i++) {
+        if (model->vms[i].host == host || model_standby_of(&model->vms[i]) == host)
+            return true;
+    }
+    return false;
 }
 
 // A host that does not tell its size is taken to be as Pacemaker knows it, or as this one.
@@ -236,10 +248,14 @@ static void read_hosts(struct inventory *inventory, const struct cib *cib,
         host->capacity[MODEL_DISK] =
             wish->disk_bytes_per_s != 0 ? wish->disk_bytes_per_s : DISK_BYTES_PER_S;
         take_report(inventory, i, report);
+        if (wish->measure_ms > 0)
+            take_load(inventory, i, report);
         take_objection(inventory, i, report);
         json_object_put(report);
         if (maintenance_is_set(host->name))
-            host->unusable = is_online ? "is in maintenance mode" : "is down, in maintenance mode";
+            host->unusable = !is_online                      ? "is down, in maintenance mode"
+                             : has_vms(&inventory->model, i) ? "is in maintenance mode (unfinished)"
+                                                             : "is in maintenance mode";
         else if (!is_online)
             host->unusable = "is down";
         else if (cib_node_is_standby(cib, host->name))
@@ -281,6 +297,10 @@ void inventory_follow(struct inventory *inventory, const struct cib *cib)
     }
     resources_read_model(cib, inventory->resources, model);
     object_to_missing_volumes(inventory);
+    struct layout layout;
+    layout_init(&layout, model);
+    model->restart_percent = resources_follow_load(cib) ? layout_fullest_percent(&layout) : 0;
+    layout_deinit(&layout);
 }
 
 void inventory_publish(const struct inventory *inventory, struct cib *cib)
@@ -323,10 +343,13 @@ struct inventory *inventory_read(const struct cib *cib, const struct inventory_w
 {
     struct inventory *inventory = memory_new(sizeof(*inventory));
     struct model *model = &inventory->model;
-    if (!nodes_read(&inventory->nodes, why) || !list_vms(inventory, cib, wish->directory, why)) {
+    uint64_t percent = resources_get_overcommit(cib);
+    if ((!resources_are_derived(cib) && !overcommit_recall(&percent, why)) ||
+        !nodes_read(&inventory->nodes, why) || !list_vms(inventory, cib, wish->directory, why)) {
         inventory_free(inventory);
         return NULL;
     }
+    model->overcommit_percent = (unsigned)percent;
     model->vm_count = inventory->directories.count;
     model->host_count = (int)inventory->nodes.count;
     model->objections =

@@ -114,8 +114,14 @@ bool policy_is_default(enum policy_name name, const char *text, struct text *pla
     return policy_parse(name, NULL, &fallback, &ignored) && value == fallback;
 }
 
-const char *const ha_rule_names[HA_RULE_KINDS] = {
-    [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
+const char *const ha_rule_names[HA_RULE_KINDS] = {[MODEL_AFTER] = "after",
+                                                  [MODEL_WITH] = "with",
+                                                  [MODEL_APART] = "apart",
+                                                  [MODEL_PREFER_APART] = "prefer_apart"};
+const char *const ha_rule_options[HA_RULE_KINDS] = {[MODEL_AFTER] = "after",
+                                                    [MODEL_WITH] = "with",
+                                                    [MODEL_APART] = "apart",
+                                                    [MODEL_PREFER_APART] = "prefer-apart"};
 
 static const char *const priority_names[] = {"lowest",  "low",    "normal", "high",
                                              "highest", "medium", NULL};

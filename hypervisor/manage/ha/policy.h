@@ -37,9 +37,9 @@ void policy_format(enum policy_name name, uint64_t value, struct text *text);
 // `plain` gets that spelling of `text`, or `text` itself if it is invalid.
 bool policy_is_default(enum policy_name name, const char *text, struct text *plain);
 
-// By enum model_rule_kind.
-enum { HA_RULE_KINDS = 3 };
-extern const char *const ha_rule_names[HA_RULE_KINDS];
+// By enum model_rule_kind: as a member of JSON, and as an option.
+enum { HA_RULE_KINDS = 4 };
+extern const char *const ha_rule_names[HA_RULE_KINDS], *const ha_rule_options[HA_RULE_KINDS];
 // A restart priority by its name, and as Pacemaker's number. Each takes either, and returns any
 // other text as it is. NULL is the default.
 const char *priority_name(const char *text);

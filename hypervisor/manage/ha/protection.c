@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/ha/ha_plan.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/resource_owner.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
@@ -544,6 +545,5 @@ bool protection_may_migrate(const struct vm *vm, const char *node)
     if (protection.resource == NULL || !resources_are_planned(&protection.cib) ||
         !resources_wants_running(&protection.cib, protection.resource))
         return true;
-    const char *next = resources_get_plan(&protection.cib, protection.resource).next;
-    return next != NULL && strcmp(next, node) == 0;
+    return ha_plan_may_go(&protection.cib, protection.resource, node);
 }

@@ -342,6 +342,8 @@ static bool take_steps(struct leaver *leaver)
     if (is_gone(leaver))
         return true;
     enum vm_host_shutdown policy = choose_policy(leaver);
+    if (policy == VM_HOST_SHUTDOWN_MIGRATE && leaver->may_migrate == NULL) // it has just changed
+        policy = VM_HOST_SHUTDOWN_SAVE;
     for (unsigned step = policy; step < VM_HOST_SHUTDOWN_POWER_OFF; step++) {
         if (step != VM_HOST_SHUTDOWN_MIGRATE)
             shutdown_turns_leave(leaver->turns, leaver->index);
@@ -404,12 +406,28 @@ static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms, ui
     return is_done;
 }
 
+static bool forbids_migration(const char *folder)
+{
+    static struct vm vm;
+    TEXT(ignored, 1); // the run for all VMs reports it
+    if (!local_vm_load(folder, &vm, &ignored))
+        return false;
+    bool forbids = vm.on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE;
+    vm_unload(&vm);
+    return forbids;
+}
+
 bool host_shutdown_run(uint64_t limit_ms, uint64_t extension_ms, host_shutdown_filter *may_migrate)
 {
     CLEANUP_PATHS struct paths folders = {.count = 0};
+    CLEANUP_PATHS struct paths all = {.count = 0};
     if (!host_shutdown_begin())
         return false;
-    local_vms_list(&folders);
+    local_vms_list(&all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (may_migrate != NULL || forbids_migration(all.each[i]))
+            paths_add(&folders, all.each[i]);
+    }
     bool is_done = leave_in_parallel(&folders, limit_ms, extension_ms, may_migrate);
     for (size_t i = 0; i < folders.count; i++) {
         if (!local_vm_wait_gone(folders.each[i], 0)) {

@@ -25,6 +25,7 @@ typedef bool host_shutdown_filter(const struct vm *vm, const char *node);
 // Only closes the host, as host_shutdown_run does first. Logs a failure.
 bool host_shutdown_begin(void);
 // Logs what happens to each VM. False if one lost power against its policy, or still runs.
+// Without `may_migrate` it leaves out the VMs whose policy is to migrate.
 bool host_shutdown_run(uint64_t limit_ms, uint64_t extension_ms, host_shutdown_filter *may_migrate);
 
 // From host_shutdown_begin until host_shutdown_forget or the next boot. The host must not accept

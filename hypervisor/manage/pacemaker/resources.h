@@ -11,21 +11,23 @@
 struct paths;
 
 // Cluster properties: the host failures to admit for; lunvm and not Pacemaker places the VMs.
-#define RESOURCE_TOLERATE "lunvm-tolerate"
-#define RESOURCE_PLANNER  "lunvm-planner"
+#define RESOURCE_TOLERATE   "lunvm-tolerate"
+#define RESOURCE_PLANNER    "lunvm-planner"
+#define RESOURCE_OVERCOMMIT "lunvm-overcommit" // in percent
 // Attributes of a host: its pool, and the demand of its other VMs, in bytes; + id: what it lacks
 // for that VM; until it reboots: why it takes no VM, as in struct model_host.
-#define RESOURCE_POOL     "lunvm-pool"
-#define RESOURCE_OTHERS   "lunvm-unprotected"
-#define RESOURCE_LACKS    "lunvm-lacks-"
-#define RESOURCE_CLOSED   "lunvm-closed"
+#define RESOURCE_POOL       "lunvm-pool"
+#define RESOURCE_OTHERS     "lunvm-unprotected"
+#define RESOURCE_LACKS      "lunvm-lacks-"
+#define RESOURCE_CLOSED     "lunvm-closed"
 // Meta attributes of a VM: its demand in bytes; its ID; its SMBIOS UUID; see resources_set_off.
-#define RESOURCE_DEMAND   "lunvm-demand"
-#define RESOURCE_VM_ID    "lunvm-id"
-#define RESOURCE_UUID     "lunvm-uuid"
-#define RESOURCE_OFF      "lunvm-off"
-#define RESOURCE_RULES    "lunvm-rules" // see ha_rules_sign
-#define RESOURCE_MOVED    "lunvm-moved" // when its directory last changed, in seconds since 1970
+#define RESOURCE_DEMAND     "lunvm-demand"
+#define RESOURCE_VM_ID      "lunvm-id"
+#define RESOURCE_UUID       "lunvm-uuid"
+#define RESOURCE_OFF        "lunvm-off"
+#define RESOURCE_RULES      "lunvm-rules"   // see ha_rules_sign
+#define RESOURCE_PREFERS    "lunvm-prefers" // hosts, separated by blanks
+#define RESOURCE_MOVED      "lunvm-moved" // when its directory last changed, in seconds since 1970
 
 #define RESOURCE_CLOSED_FOR_MAINTENANCE "is in maintenance mode" // a value of RESOURCE_CLOSED
 
@@ -62,6 +64,12 @@ void resources_set_number(struct cib *cib, struct xml *node_or_vm, const char *n
                           uint64_t number);
 uint64_t resources_get_number(const struct xml *node_or_vm, const char *name);
 int resources_get_tolerance(const struct cib *cib);
+// As `overcommit_percent` of struct model.
+unsigned resources_get_overcommit(const struct cib *cib);
+void resources_set_overcommit(struct cib *cib, uint64_t percent);
+// Whether restarts may overcommit as far as commands have: not beside a planner of release 0.4.0,
+// which would undo such a plan, and not if admission control is to guarantee their room.
+bool resources_follow_load(const struct cib *cib);
 // `prefix` and the name as an XML id. With `unique`, or if the name had to change, a checksum of
 // `path` follows.
 void resources_make_id(const char *prefix, const char *name, const char *path, bool is_unique,
@@ -130,9 +138,12 @@ void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_k
 // An empty list allows all hosts.
 void resources_set_hosts(struct cib *cib, const struct xml *vm, const struct paths *hosts);
 void resources_get_hosts(const struct cib *cib, const struct xml *vm, struct paths *hosts);
-// Gives the model's VMs their priorities, banned hosts and objections, Pacemaker's own included,
-// and the model its rules. `resources` has one for each VM, or NULL. The objections point into
-// `cib`.
+void resources_set_preferred(struct cib *cib, struct xml *vm, const struct paths *hosts);
+void resources_get_preferred(const struct xml *vm, struct paths *hosts);
+bool resources_have_preferences(const struct cib *cib);
+// Gives the model's VMs their priorities, preferred and banned hosts and objections, Pacemaker's
+// own included, and the model its rules. `resources` has one for each VM, or NULL. The objections
+// point into `cib`.
 void resources_read_model(const struct cib *cib, struct xml *const *resources, struct model *model);
 // Makes Pacemaker ignore the rules between VMs that an earlier release has made.
 void resources_convert_rules(struct cib *cib);

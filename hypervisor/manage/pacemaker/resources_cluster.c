@@ -124,6 +124,24 @@ bool resources_are_derived(const struct cib *cib)
     return resources_are_planned(cib) && strcmp(cib_get_option(cib, RESOURCE_PLANNER), "1") != 0;
 }
 
+unsigned resources_get_overcommit(const struct cib *cib)
+{
+    const char *value = cib_get_option(cib, RESOURCE_OVERCOMMIT);
+    return value != NULL ? (unsigned)strtoul(value, NULL, DECIMAL) : 0;
+}
+
+void resources_set_overcommit(struct cib *cib, uint64_t percent)
+{
+    TEXT(value, NUMBER_BYTES);
+    text_add(&value, "%" PRIu64, percent);
+    cib_set_option(cib, RESOURCE_OVERCOMMIT, percent != 0 ? value.bytes : NULL);
+}
+
+bool resources_follow_load(const struct cib *cib)
+{
+    return resources_are_derived(cib) && resources_get_tolerance(cib) == 0;
+}
+
 void resources_set_derived(struct cib *cib, uint64_t tolerance)
 {
     TEXT(value, NUMBER_BYTES);
@@ -239,6 +257,7 @@ void resources_disable(struct cib *cib, struct paths *removed)
     cib_set_option(cib, "stop-orphan-resources", "false");
     cib_set_option(cib, RESOURCE_TOLERATE, NULL);
     cib_set_option(cib, RESOURCE_PLANNER, NULL);
+    cib_set_option(cib, RESOURCE_OVERCOMMIT, NULL);
     while ((resource = resources_next_vm(cib, NULL)) != NULL ||
            (resource = resources_find_volume(cib, NULL)) != NULL ||
            (resource = xml_find(cib->resources, "primitive", "id", FENCE_ID)) != NULL) {

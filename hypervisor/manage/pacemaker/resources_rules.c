@@ -2,15 +2,26 @@
 // "after" is an optional order, because with a mandatory one Pacemaker would stop a VM whenever the
 // other is stopped. "with" and "apart" are colocations with the scores 0 and -0, which Pacemaker
 // ignores: it would stop or move a VM that runs to make room for one that does not.
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/manage/pacemaker/resources.h"
 
+#define PREFER_APART "prefer-apart"
+
 enum { ID_BYTES = 2 * RESOURCE_ID_BYTES + 32, DECIMAL = 10 };
+
+static bool is_preference(const struct xml *constraint)
+{
+    const char *id = xml_get(constraint, "id"), *vm = xml_get(constraint, "rsc");
+    return strncmp(id, vm, strlen(vm)) == 0 &&
+           strncmp(id + strlen(vm), "." PREFER_APART ".", strlen(PREFER_APART) + 2) == 0;
+}
 
 bool resources_read_rule(const struct xml *constraint, enum model_rule_kind *kind, const char **vm,
                          const char **other)
@@ -19,6 +30,8 @@ bool resources_read_rule(const struct xml *constraint, enum model_rule_kind *kin
     bool is_negative = xml_get(constraint, "score")[0] == '-' ||
                        strstr(xml_get(constraint, "id"), ".apart.") != NULL;
     *kind = is_order ? MODEL_AFTER : is_negative ? MODEL_APART : MODEL_WITH;
+    if (*kind == MODEL_APART && is_preference(constraint))
+        *kind = MODEL_PREFER_APART;
     *vm = xml_get(constraint, is_order ? "then" : "rsc");
     *other = xml_get(constraint, is_order ? "first" : "with-rsc");
     return is_order || xml_is(constraint, "rsc_colocation");
@@ -32,8 +45,10 @@ static bool names_vm(const struct cib *cib, const char *id)
 void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
                         const struct xml *other)
 {
-    static const char *const words[] = {
-        [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
+    static const char *const words[] = {[MODEL_AFTER] = "after",
+                                        [MODEL_WITH] = "with",
+                                        [MODEL_APART] = "apart",
+                                        [MODEL_PREFER_APART] = PREFER_APART};
     const char *one = xml_get(vm, "id"), *two = xml_get(other, "id");
     const char *name = kind == MODEL_AFTER ? "rsc_order" : "rsc_colocation";
     TEXT(id, ID_BYTES);
@@ -104,6 +119,31 @@ void resources_set_hosts(struct cib *cib, const struct xml *vm, const struct pat
     }
 }
 
+void resources_set_preferred(struct cib *cib, struct xml *vm, const struct paths *hosts)
+{
+    TEXT(names, MODEL_HOSTS_MAX * (HOST_NAME_MAX + 1));
+    for (size_t i = 0; i < hosts->count; i++)
+        text_add(&names, "%s%s", i > 0 ? " " : "", hosts->each[i]);
+    cib_set(cib, vm, CIB_META, RESOURCE_PREFERS, hosts->count > 0 ? names.bytes : NULL);
+}
+
+void resources_get_preferred(const struct xml *vm, struct paths *hosts)
+{
+    const char *value = cib_get(vm, CIB_META, RESOURCE_PREFERS);
+    CLEANUP_FREE char *names = value != NULL ? strdup(value) : NULL;
+    for (char *rest = names, *name; (name = strsep(&rest, " ")) != NULL;)
+        paths_add(hosts, name);
+}
+
+bool resources_have_preferences(const struct cib *cib)
+{
+    const struct xml *constraint = cib->constraints->first;
+    while (constraint != NULL && !is_preference(constraint))
+        constraint = constraint->next;
+    return constraint != NULL ||
+           xml_find(cib->resources, "nvpair", "name", RESOURCE_PREFERS) != NULL;
+}
+
 static uint64_t bit_of(const struct model *model, const char *host)
 {
     for (int i = 0; i < model->host_count; i++) {
@@ -111,6 +151,16 @@ static uint64_t bit_of(const struct model *model, const char *host)
             return model_host_bit(i);
     }
     return 0;
+}
+
+static uint64_t read_preferred(const struct xml *vm, const struct model *model)
+{
+    CLEANUP_PATHS struct paths hosts = {.count = 0};
+    uint64_t bits = 0;
+    resources_get_preferred(vm, &hosts);
+    for (size_t i = 0; i < hosts.count; i++)
+        bits |= bit_of(model, hosts.each[i]);
+    return bits;
 }
 
 // False unless it is a rule as resources_set_hosts writes it.
@@ -239,6 +289,7 @@ void resources_read_model(const struct cib *cib, struct xml *const *resources, s
         const char *priority = cib_get(resources[i], CIB_META, "priority");
         model->vms[i].is_protected = resources[i] != NULL;
         model->vms[i].banned_hosts = 0;
+        model->vms[i].preferred_hosts = read_preferred(resources[i], model);
         model->vms[i].priority = priority != NULL ? (int)strtol(priority, NULL, DECIMAL) : 0;
         if (resources[i] == NULL)
             continue;

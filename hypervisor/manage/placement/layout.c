@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/placement/layout.h"
 
+#include <limits.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/text.h"
+
+enum { PERCENT = 100 };
 
 static void *array_new(size_t count, size_t item_bytes)
 {
@@ -26,27 +30,26 @@ static void join_groups(struct layout *layout, size_t one, size_t other)
     layout->next_with[other] = after_one;
 }
 
-static void index_rules(struct layout *layout)
+static struct layout_ties index_ties(const struct model *model, enum model_rule_kind kind)
 {
-    const struct model *model = layout->model;
-    size_t *start = layout->apart_start;
-    for (const struct model_rule *rule = model->rules; rule != model->rules + model->rule_count;
-         rule++) {
-        CHECK(rule->vm < model->vm_count && rule->other < model->vm_count);
-        if (rule->kind == MODEL_WITH)
-            join_groups(layout, rule->vm, rule->other);
-        start[rule->vm] += rule->kind == MODEL_APART;
-        start[rule->other] += rule->kind == MODEL_APART;
-    }
-    for (size_t vm = 1; vm <= model->vm_count; vm++)
-        start[vm] += start[vm - 1];
+    struct layout_ties ties = {array_new(model->vm_count, sizeof(size_t)),
+                               array_new(2 * model->rule_count, sizeof(size_t))};
     for (size_t i = 0; i < model->rule_count; i++) {
         const struct model_rule *rule = &model->rules[i];
-        if (rule->kind == MODEL_APART) {
-            layout->apart[--start[rule->vm]] = rule->other;
-            layout->apart[--start[rule->other]] = rule->vm;
+        CHECK(rule->vm < model->vm_count && rule->other < model->vm_count);
+        ties.start[rule->vm] += rule->kind == kind;
+        ties.start[rule->other] += rule->kind == kind;
+    }
+    for (size_t vm = 1; vm <= model->vm_count; vm++)
+        ties.start[vm] += ties.start[vm - 1];
+    for (size_t i = 0; i < model->rule_count; i++) {
+        const struct model_rule *rule = &model->rules[i];
+        if (rule->kind == kind) {
+            ties.others[--ties.start[rule->vm]] = rule->other;
+            ties.others[--ties.start[rule->other]] = rule->vm;
         }
     }
+    return ties;
 }
 
 static void add_standby(struct layout *layout, const struct model_vm *vm)
@@ -56,7 +59,7 @@ static void add_standby(struct layout *layout, const struct model_vm *vm)
     struct layout_host *host = &layout->hosts[vm->standby];
     host->load[MODEL_MEMORY] += vm->standby_bytes;
     host->demand_bytes += vm->standby_bytes;
-    host->committed_bytes += vm->standby_bytes;
+    host->reserved_bytes += vm->standby_bytes;
 }
 
 void layout_init(struct layout *layout, const struct model *model)
@@ -66,8 +69,8 @@ void layout_init(struct layout *layout, const struct model *model)
                               .host_of = array_new(count, sizeof(int)),
                               .next_with = array_new(count, sizeof(size_t)),
                               .group_of = array_new(count, sizeof(size_t)),
-                              .apart_start = array_new(count, sizeof(size_t)),
-                              .apart = array_new(2 * model->rule_count, sizeof(size_t))};
+                              .apart = index_ties(model, MODEL_APART),
+                              .prefer_apart = index_ties(model, MODEL_PREFER_APART)};
     for (int host = 0; host < model->host_count; host++) {
         layout->hosts[host].load[MODEL_CPU] = model->hosts[host].other_cpu;
         layout->hosts[host].demand_bytes = model->hosts[host].other_bytes;
@@ -78,8 +81,10 @@ void layout_init(struct layout *layout, const struct model *model)
         layout_move(layout, vm, model->vms[vm].host);
         add_standby(layout, &model->vms[vm]);
     }
-    if (model->rule_count > 0)
-        index_rules(layout);
+    for (size_t i = 0; i < model->rule_count; i++) {
+        if (model->rules[i].kind == MODEL_WITH)
+            join_groups(layout, model->rules[i].vm, model->rules[i].other);
+    }
 }
 
 void layout_deinit(struct layout *layout)
@@ -87,24 +92,13 @@ void layout_deinit(struct layout *layout)
     free(layout->host_of);
     free(layout->next_with);
     free(layout->group_of);
-    free(layout->apart_start);
-    free(layout->apart);
+    free(layout->apart.start);
+    free(layout->apart.others);
+    free(layout->prefer_apart.start);
+    free(layout->prefer_apart.others);
 }
 
 // --- moves ---------------------------------------------------------------------------------------
-
-// On the host of its standby, a VM's memory is counted already.
-static uint64_t demand_bytes(const struct model_vm *vm, int host)
-{
-    return host == model_standby_of(vm) ? 0 : vm->demand_bytes;
-}
-
-static uint64_t committed_bytes(const struct model_vm *vm, int host)
-{
-    if (host == model_standby_of(vm))
-        return 0;
-    return vm->is_protected ? vm->demand_bytes : vm->reserved_bytes;
-}
 
 static uint64_t adjust(uint64_t sum, uint64_t part, bool adds)
 {
@@ -117,8 +111,11 @@ static void account(struct layout *layout, int index, const struct model_vm *vm,
     struct layout_host *host = &layout->hosts[index];
     for (int resource = 0; resource < MODEL_RESOURCES; resource++)
         host->load[resource] = adjust(host->load[resource], vm->load[resource], adds);
-    host->demand_bytes = adjust(host->demand_bytes, demand_bytes(vm, index), adds);
-    host->committed_bytes = adjust(host->committed_bytes, committed_bytes(vm, index), adds);
+    if (index == model_standby_of(vm)) // its memory is counted there already
+        return;
+    host->demand_bytes = adjust(host->demand_bytes, vm->demand_bytes, adds);
+    host->pending_bytes = adjust(host->pending_bytes, vm->pending_bytes, adds);
+    host->reserved_bytes = adjust(host->reserved_bytes, vm->reserved_bytes, adds);
 }
 
 void layout_move(struct layout *layout, size_t vm, int host)
@@ -162,28 +159,99 @@ bool layout_keeps_rules(const struct layout *layout, size_t index, int host, str
         return object(target, "cannot run it: ", model_objection(model, index, host), why);
     if ((vm->banned_hosts & model_host_bit(host)) != 0)
         return object(target, "is not among the hosts allowed for ", vm->name, why);
-    for (size_t i = layout->apart_start[index]; i < layout->apart_start[index + 1]; i++) {
-        if (layout->host_of[layout->apart[i]] != host)
+    for (size_t i = layout->apart.start[index]; i < layout->apart.start[index + 1]; i++) {
+        if (layout->host_of[layout->apart.others[i]] != host)
             continue;
         if (why != NULL)
             text_add(why, "%s runs %s, which must be apart from %s", target->name,
-                     model->vms[layout->apart[i]].name, vm->name);
+                     model->vms[layout->apart.others[i]].name, vm->name);
         return false;
     }
     return true;
 }
 
-static bool object_for_memory(const struct model_host *host, uint64_t used, uint64_t more,
-                              struct text *why)
+static uint64_t pool_part(const struct model_host *host, unsigned percent)
 {
     uint64_t pool = host->capacity[MODEL_MEMORY];
+    return pool / PERCENT * percent + pool % PERCENT * percent / PERCENT;
+}
+
+// What the host's memory must hold in addition, of `limit`.
+static bool has_room(const struct model_host *host, uint64_t limit, uint64_t used, uint64_t more,
+                     struct text *why)
+{
+    if (used + more <= limit)
+        return true;
     if (why != NULL) {
         text_add(why, "%s has ", host->name);
-        text_add_size(why, pool > used ? pool - used : 0);
+        text_add_size(why, limit > used ? limit - used : 0);
         text_add(why, " of memory left, and needs ");
         text_add_size(why, more);
     }
     return false;
+}
+
+// The rule for every command, with and without high availability.
+static bool fits(const struct layout *layout, int index, uint64_t reserved, uint64_t demand,
+                 struct text *why)
+{
+    const struct model_host *host = &layout->model->hosts[index];
+    const struct layout_host *sums = &layout->hosts[index];
+    unsigned percent = layout->model->overcommit_percent;
+    if (reserved > 0 &&
+        !has_room(host, host->capacity[MODEL_MEMORY], sums->reserved_bytes, reserved, why))
+        return false;
+    if (percent == 0 || demand == 0 ||
+        has_room(host, pool_part(host, percent), sums->demand_bytes - sums->pending_bytes, demand,
+                 why))
+        return true;
+    if (why != NULL)
+        text_add(why, " (see `lunvm host overcommit`)");
+    return false;
+}
+
+uint64_t layout_restart_bytes(const struct layout *layout, int host)
+{
+    const struct model *model = layout->model;
+    return pool_part(&model->hosts[host], model->overcommit_percent != 0
+                                              ? model->overcommit_percent
+                                              : MAX(PERCENT, model->restart_percent));
+}
+
+unsigned layout_fullest_percent(const struct layout *layout)
+{
+    const struct model *model = layout->model;
+    uint64_t bytes[MODEL_HOSTS_MAX] = {0}, fullest = 0;
+    for (size_t vm = 0; vm < model->vm_count; vm++) {
+        if (model->vms[vm].is_protected && layout->host_of[vm] != MODEL_NOWHERE)
+            bytes[layout->host_of[vm]] += model->vms[vm].demand_bytes;
+    }
+    for (int host = 0; host < model->host_count; host++) {
+        uint64_t pool = model->hosts[host].capacity[MODEL_MEMORY];
+        if (pool > 0)
+            fullest = MAX(fullest, (bytes[host] * PERCENT + pool - 1) / pool);
+    }
+    return (unsigned)MIN(fullest, UINT_MAX / PERCENT);
+}
+
+unsigned layout_unmet(const struct layout *layout, size_t vm, int host)
+{
+    enum { APART_WEIGHT = 2 }; // sharing a host is the greater risk
+    const struct layout_ties *ties = &layout->prefer_apart;
+    unsigned unmet = 0;
+    size_t member = vm;
+    do {
+        uint64_t preferred = layout->model->vms[member].preferred_hosts;
+        bool counts = member == vm || layout->host_of[member] != MODEL_NOWHERE;
+        unmet += counts && preferred != 0 && (preferred & model_host_bit(host)) == 0;
+        for (size_t i = ties->start[member]; counts && i < ties->start[member + 1]; i++) {
+            size_t other = ties->others[i];
+            if (layout->host_of[other] == host && layout->group_of[other] != layout->group_of[vm])
+                unmet += APART_WEIGHT;
+        }
+        member = layout->next_with[member];
+    } while (member != vm);
+    return unmet;
 }
 
 static bool is_equipped(const struct layout *layout, size_t vm, int host, struct text *why)
@@ -195,32 +263,32 @@ static bool is_equipped(const struct layout *layout, size_t vm, int host, struct
 
 bool layout_can_restart(const struct layout *layout, size_t vm, int host, struct text *why)
 {
-    const struct model_host *target = &layout->model->hosts[host];
-    uint64_t used = layout->hosts[host].demand_bytes,
-             more = demand_bytes(&layout->model->vms[vm], host);
+    const struct model_vm *entry = &layout->model->vms[vm];
     return layout_keeps_rules(layout, vm, host, why) && is_equipped(layout, vm, host, why) &&
-           (host == model_standby_of(&layout->model->vms[vm]) ||
-            used + more <= target->capacity[MODEL_MEMORY] ||
-            object_for_memory(target, used, more, why));
+           (host == model_standby_of(entry) ||
+            has_room(&layout->model->hosts[host], layout_restart_bytes(layout, host),
+                     layout->hosts[host].demand_bytes, entry->demand_bytes, why));
 }
 
 bool layout_admits(const struct layout *layout, size_t vm, int host, struct text *why)
 {
     const struct model_host *target = &layout->model->hosts[host];
-    uint64_t more = 0, used = layout->hosts[host].committed_bytes;
-    uint64_t pool = target->capacity[MODEL_MEMORY];
+    uint64_t reserved = 0, demand = 0;
     size_t member = vm;
     if (target->unusable != NULL)
         return object(target, target->unusable, "", why);
     do {
+        const struct model_vm *entry = &layout->model->vms[member];
         bool moves = member == vm || layout->host_of[member] != MODEL_NOWHERE;
         if (moves && !layout_keeps_rules(layout, member, host, why))
             return false;
-        if (moves && layout->host_of[member] != host)
-            more += committed_bytes(&layout->model->vms[member], host);
+        if (moves && layout->host_of[member] != host && model_standby_of(entry) != host) {
+            reserved += entry->reserved_bytes;
+            demand += entry->demand_bytes - entry->pending_bytes;
+        }
         member = layout->next_with[member];
     } while (member != vm);
-    return more == 0 || used + more <= pool || object_for_memory(target, used, more, why);
+    return fits(layout, host, reserved, demand, why);
 }
 
 bool layout_suits(const struct layout *layout, size_t vm, int host, struct text *why)
@@ -257,7 +325,8 @@ static double cost_of(const struct layout *layout, size_t index, int host)
         if (layout->host_of[other] == host)
             return -1;
     }
-    return cpu * cpu + disk * disk + memory * memory;
+    double load = cpu * cpu + disk * disk + memory * memory;
+    return layout_unmet(layout, index, host) + load / (1 + load);
 }
 
 typedef bool host_test(const struct layout *layout, size_t vm, int host, struct text *why);
@@ -292,13 +361,11 @@ int layout_choose_host(const struct layout *layout, size_t vm, uint64_t excluded
 static bool suits_standby(const struct layout *layout, size_t vm, int host, struct text *why)
 {
     const struct model_host *target = &layout->model->hosts[host];
-    uint64_t used = layout->hosts[host].committed_bytes,
-             more = layout->model->vms[vm].standby_bytes;
+    uint64_t bytes = layout->model->vms[vm].standby_bytes;
     if (target->unusable != NULL)
         return object(target, target->unusable, "", why);
     return layout_keeps_rules(layout, vm, host, why) && is_equipped(layout, vm, host, why) &&
-           (used + more <= target->capacity[MODEL_MEMORY] ||
-            object_for_memory(target, used, more, why));
+           fits(layout, host, bytes, bytes, why);
 }
 
 int layout_choose_standby(const struct layout *layout, size_t vm, uint64_t excluded,

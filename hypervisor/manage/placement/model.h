@@ -33,14 +33,16 @@ struct model_vm {
     bool is_fixed; // balancing leaves it where it is
     int priority;  // a higher one restarts first
     uint64_t banned_hosts;
-    uint64_t reserved_bytes; // what lunvm guarantees
-    uint64_t demand_bytes;   // what a restart needs: the reservation, or without one all its memory
+    uint64_t preferred_hosts; // 0: it prefers none
+    uint64_t reserved_bytes;  // what lunvm guarantees
+    uint64_t demand_bytes;  // what a restart needs: the reservation, or without one all its memory
+    uint64_t pending_bytes; // the part of that which it needs only from its next start
     uint64_t load[MODEL_RESOURCES];
     uint64_t standby_bytes; // 0: it has no standby
     int standby;            // its host, where the VM continues in that memory
 };
 
-enum model_rule_kind { MODEL_AFTER, MODEL_WITH, MODEL_APART };
+enum model_rule_kind { MODEL_AFTER, MODEL_WITH, MODEL_APART, MODEL_PREFER_APART };
 
 // "`vm` after `other`", and so on.
 struct model_rule {
@@ -56,6 +58,9 @@ struct model {
     struct model_rule *rules;
     size_t rule_count;
     const char **objections; // NULL, or for each VM one for each host: see model_objection
+    // A host's demand may reach so many percent of its pool. With 0 only reservations limit a
+    // command, and a restart fills the pool, or `restart_percent` of it if that is more.
+    unsigned overcommit_percent, restart_percent;
 };
 
 static inline uint64_t model_host_bit(int host)

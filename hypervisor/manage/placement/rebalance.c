@@ -97,7 +97,9 @@ static bool find_move(const struct planner *planner, struct rebalance_move *move
             continue;
         for (int to = 0; to < planner->model->host_count; to++) {
             double gain = gain_of(planner, move, to, load);
-            if (gain > best && layout_suits(&planner->layout, vm, to, NULL)) {
+            if (gain > best && layout_suits(&planner->layout, vm, to, NULL) &&
+                layout_unmet(&planner->layout, vm, to) <=
+                    layout_unmet(&planner->layout, vm, move->from)) {
                 best = gain;
                 move->vm = vm;
                 move->to = to;

@@ -6,6 +6,7 @@
 //   - its host uses at least REBALANCE_BUSY_PERCENT of some resource
 //   - the destination uses less of that by at least the threshold, before the move
 //   - afterwards the destination uses less of everything that grew than the source used of that
+//   - no more of its preferences are broken there
 //   - the sum of the squares of all usages falls by a minimum
 //
 // That sum can only fall, so under a steady load no sequence of plans returns to an earlier state.

@@ -9,8 +9,9 @@
 
 // Tried in this order until one places all VMs. The last is what remains in a shortage.
 static const struct strategy {
-    bool is_by_priority, is_by_choice, joins_group, packs;
+    bool is_by_priority, is_by_choice, joins_group, packs, heeds_preferences;
 } strategies[] = {
+    {.joins_group = true, .heeds_preferences = true},
     {.joins_group = true},
     {0},
     {.packs = true},
@@ -66,24 +67,29 @@ static void sort(const struct strategy *strategy, const struct layout *layout, s
     free(ranks);
 }
 
-static bool is_better(const struct layout *layout, int host, int best, bool packs)
+static bool is_better(const struct strategy *strategy, const struct layout *layout, size_t vm,
+                      int host, int best)
 {
     const struct model_host *hosts = layout->model->hosts;
     if (best == MODEL_NOWHERE)
         return true;
-    uint64_t free_here = hosts[host].capacity[MODEL_MEMORY] - layout->hosts[host].demand_bytes;
-    uint64_t free_there = hosts[best].capacity[MODEL_MEMORY] - layout->hosts[best].demand_bytes;
+    if (strategy->heeds_preferences &&
+        layout_unmet(layout, vm, host) != layout_unmet(layout, vm, best))
+        return layout_unmet(layout, vm, host) < layout_unmet(layout, vm, best);
+    uint64_t free_here = layout_restart_bytes(layout, host) - layout->hosts[host].demand_bytes;
+    uint64_t free_there = layout_restart_bytes(layout, best) - layout->hosts[best].demand_bytes;
     if (free_here == free_there)
         return strcmp(hosts[host].name, hosts[best].name) < 0;
-    return packs == (free_here < free_there);
+    return strategy->packs == (free_here < free_there);
 }
 
-static int find_host(const struct layout *layout, size_t vm, uint64_t excluded, bool packs)
+static int find_host(const struct strategy *strategy, const struct layout *layout, size_t vm,
+                     uint64_t excluded)
 {
     int best = MODEL_NOWHERE;
     for (int host = 0; host < layout->model->host_count; host++) {
         if ((excluded & model_host_bit(host)) == 0 && layout_can_restart(layout, vm, host, NULL) &&
-            is_better(layout, host, best, packs))
+            is_better(strategy, layout, vm, host, best))
             best = host;
     }
     return best;
@@ -102,8 +108,9 @@ static uint64_t hosts_of_group(const struct layout *layout, size_t vm)
 static int find_standby(const struct layout *layout, size_t vm, uint64_t excluded)
 {
     int host = model_standby_of(&layout->model->vms[vm]);
-    return host != MODEL_NOWHERE ? find_host(layout, vm, excluded | ~model_host_bit(host), false)
-                                 : MODEL_NOWHERE;
+    return host != MODEL_NOWHERE
+               ? find_host(strategies, layout, vm, excluded | ~model_host_bit(host))
+               : MODEL_NOWHERE;
 }
 
 static bool place_by(const struct strategy *strategy, struct layout *layout, size_t *vms,
@@ -117,9 +124,9 @@ static bool place_by(const struct strategy *strategy, struct layout *layout, siz
         uint64_t group = strategy->joins_group ? hosts_of_group(layout, vms[i]) : 0;
         int host = find_standby(layout, vms[i], excluded);
         if (host == MODEL_NOWHERE && group != 0)
-            host = find_host(layout, vms[i], excluded | ~group, false);
+            host = find_host(strategy, layout, vms[i], excluded | ~group);
         if (host == MODEL_NOWHERE)
-            host = find_host(layout, vms[i], excluded, strategy->packs);
+            host = find_host(strategy, layout, vms[i], excluded);
         layout_move(layout, vms[i], host);
         is_complete = is_complete && host != MODEL_NOWHERE;
     }
@@ -134,7 +141,7 @@ bool restart_place(struct layout *layout, size_t *vms, size_t count, uint64_t ex
         layout_move(layout, vms[i], MODEL_NOWHERE);
     for (size_t i = 0; i < count; i++) {
         size_t vm = vms[i];
-        if (find_host(layout, vm, excluded, false) != MODEL_NOWHERE) {
+        if (find_host(strategies, layout, vm, excluded) != MODEL_NOWHERE) {
             vms[i] = vms[hopeful];
             vms[hopeful++] = vm;
         }

@@ -68,8 +68,8 @@ static bool find_groups(const struct layout *layout, size_t vm, struct reach *gr
     for (size_t next = 0; next < groups->count; next++) {
         size_t first = groups->vms[next], member = first;
         do {
-            for (size_t i = layout->apart_start[member]; i < layout->apart_start[member + 1]; i++) {
-                size_t other = layout->apart[i];
+            for (size_t i = layout->apart.start[member]; i < layout->apart.start[member + 1]; i++) {
+                size_t other = layout->apart.others[i];
                 if (layout->group_of[other] == layout->group_of[first]) {
                     text_add(why, "%s and %s would have to run both together and apart",
                              layout->model->vms[member].name, layout->model->vms[other].name);
@@ -90,8 +90,8 @@ static bool may_use(const struct layout *layout, size_t group, int host)
     do {
         if ((layout->model->vms[member].banned_hosts & model_host_bit(host)) != 0)
             return false;
-        for (size_t i = layout->apart_start[member]; i < layout->apart_start[member + 1]; i++) {
-            if (layout->host_of[layout->group_of[layout->apart[i]]] == host)
+        for (size_t i = layout->apart.start[member]; i < layout->apart.start[member + 1]; i++) {
+            if (layout->host_of[layout->group_of[layout->apart.others[i]]] == host)
                 return false;
         }
         member = layout->next_with[member];
@@ -177,4 +177,18 @@ int rules_find_home(struct model *model, size_t vm, struct text *why)
     }
     layout_deinit(&layout);
     return host;
+}
+
+int rules_find_preferred(const struct layout *layout, size_t vm)
+{
+    int host = layout->host_of[vm];
+    uint64_t no_better = 0;
+    TEXT(objections, 1); // the VM may stay where it is
+    if (host == MODEL_NOWHERE || layout_unmet(layout, vm, host) == 0 || !is_together(layout, vm))
+        return MODEL_NOWHERE;
+    for (int other = 0; other < layout->model->host_count; other++) {
+        if (layout_unmet(layout, vm, other) >= layout_unmet(layout, vm, host))
+            no_better |= model_host_bit(other);
+    }
+    return layout_choose_host(layout, vm, no_better, &objections);
 }

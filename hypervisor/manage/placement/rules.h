@@ -4,6 +4,7 @@
 
 #include "hypervisor/manage/placement/model.h"
 
+struct layout;
 struct text;
 
 // Checks the rules that `vm` takes part in, directly or through others. False with a sentence in
@@ -13,3 +14,5 @@ bool rules_check(const struct model *model, size_t vm, struct text *why);
 // Where a running VM has to go so that the rules hold; its own host if they do. MODEL_NOWHERE with
 // a sentence in `why`.
 int rules_find_home(struct model *model, size_t vm, struct text *why);
+// A host on which more preferences of the VM's group hold than where it runs, or MODEL_NOWHERE.
+int rules_find_preferred(const struct layout *layout, size_t vm);

@@ -9,6 +9,7 @@
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/operations/ha/ha_change.h"
 #include "hypervisor/operations/ha/ha_switch.h"
+#include "hypervisor/operations/ha/overcommit_change.h"
 #include "hypervisor/operations/subcommand.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -203,7 +204,7 @@ static bool apply_all(const struct remarks *remarks, struct text *why)
 
 bool ha_resume(const char *tolerance, const struct remarks *remarks, struct text *why)
 {
-    return ha_enable(tolerance, remarks, why) && apply_all(remarks, why);
+    return ha_enable(tolerance, remarks, why) && overcommit_follow(why) && apply_all(remarks, why);
 }
 
 static void mark_derived(struct cib *cib, void *rules)

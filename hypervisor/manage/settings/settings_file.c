@@ -12,6 +12,7 @@
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/backup/deletion.h"
 #include "hypervisor/manage/host/cpu_cluster.h"
+#include "hypervisor/manage/memory/overcommit.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/manage/settings/saved_jobs.h"
 #include "hypervisor/manage/settings/saved_protection.h"
@@ -84,6 +85,7 @@ static bool check_record(const struct record_kind *kind, struct json_object *val
         return network_of_record(value, &(struct network){0}, problem);
     const struct layout *layout = kind == &place_records        ? &place_layout
                                   : kind == &backup_job_records ? &job_settings_layout
+                                  : kind == &overcommit_records ? &overcommit_layout
                                   : kind == &cpu_records        ? &cpu_cluster_layout
                                   : kind == &people_records     ? &user_list_layout
                                                                 : NULL;

@@ -15,6 +15,7 @@
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/rules.h"
 #include "hypervisor/operations/ha/ha_checks.h"
+#include "hypervisor/operations/ha/preferences.h"
 #include "hypervisor/operations/power/migration.h"
 #include "hypervisor/store/locks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -140,7 +141,7 @@ static bool set_rules(struct change *change, enum model_rule_kind kind, struct t
     CLEANUP_PATHS struct paths names = {.count = 0};
     if (change->wish->rules[kind].count == 0)
         return true;
-    if (!read_list(&change->wish->rules[kind], ha_rule_names[kind], &names, why))
+    if (!read_list(&change->wish->rules[kind], ha_rule_options[kind], &names, why))
         return false;
     paths_deinit(&own_entry(change)->others[kind]);
     if (names.count == 0 && kind != MODEL_AFTER)
@@ -157,13 +158,13 @@ static bool set_rules(struct change *change, enum model_rule_kind kind, struct t
     return true;
 }
 
-static bool set_hosts(struct change *change, struct text *why)
+static bool set_hosts(const struct change *change, const struct paths *wished, const char *option,
+                      struct paths *hosts, struct text *why)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
-    struct paths *hosts = &own_entry(change)->hosts;
-    if (change->wish->hosts.count == 0)
+    if (wished->count == 0)
         return true;
-    if (!read_list(&change->wish->hosts, "hosts", &names, why))
+    if (!read_list(wished, option, &names, why))
         return false;
     paths_deinit(hosts);
     for (size_t i = 0; i < names.count; i++) {
@@ -219,9 +220,15 @@ static bool commit(struct change *change, size_t vm, struct text *why)
 
 // --- the change ----------------------------------------------------------------------------------
 
+static bool has_preferences(const struct ha_wish *wish)
+{
+    return wish->prefer_hosts.count > 0 || wish->rules[MODEL_PREFER_APART].count > 0;
+}
+
 static bool has_settings(const struct ha_wish *wish)
 {
-    bool has = wish->priority != NULL || wish->at_boot != NULL || wish->hosts.count > 0;
+    bool has = wish->priority != NULL || wish->at_boot != NULL || wish->hosts.count > 0 ||
+               has_preferences(wish);
     for (int kind = 0; kind < HA_RULE_KINDS; kind++)
         has = has || wish->rules[kind].count > 0;
     for (int name = 0; name < POLICIES; name++)
@@ -255,11 +262,17 @@ static bool apply(struct change *change, struct text *why)
     if ((base != NULL && !layout_read(&vm_rules_layout, base, own_entry(change), why)) ||
         !set_policies(change, why) || !set_priority(change, why) || !set_boot(change, why))
         return failure(why, CODE_USAGE, "%s", why->bytes);
-    if (!set_rules(change, MODEL_AFTER, why) || !set_rules(change, MODEL_WITH, why) ||
-        !set_rules(change, MODEL_APART, why))
-        return failure_or(why, CODE_HA);
+    if (has_preferences(change->wish) && !ha_check_upgraded(cib, why))
+        return false;
+    for (int kind = 0; kind < HA_RULE_KINDS; kind++) {
+        if (!set_rules(change, kind, why))
+            return failure_or(why, CODE_HA);
+    }
     change->inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, why);
-    if (change->inventory == NULL || !set_hosts(change, why) ||
+    if (change->inventory == NULL ||
+        !set_hosts(change, &change->wish->hosts, "hosts", &own_entry(change)->hosts, why) ||
+        !set_hosts(change, &change->wish->prefer_hosts, "prefer-hosts",
+                   &own_entry(change)->prefer_hosts, why) ||
         !ha_rules_derive(&change->held->rules, cib, change->protection.resource, why))
         return failure_or(why, CODE_HA);
     inventory_follow(change->inventory, cib);
@@ -322,6 +335,9 @@ bool ha_change(const struct vm *vm, const struct ha_wish *wish, const struct rem
         return failure_or(why, CODE_HA);
     if (!wish->is_never && !promise_is_kept(ABILITY_HA, NULL, &warning))
         remark_problem(remarks, "%s", warning.bytes);
+    TEXT(unmet, WHY_BYTES);
+    if (has_preferences(wish) && !preferences_follow(remarks, &unmet))
+        remark_problem(remarks, "%s", unmet.bytes);
     return true;
 }
 
@@ -330,4 +346,5 @@ void ha_wish_release(struct ha_wish *wish)
     for (int kind = 0; kind < HA_RULE_KINDS; kind++)
         paths_deinit(&wish->rules[kind]);
     paths_deinit(&wish->hosts);
+    paths_deinit(&wish->prefer_hosts);
 }

@@ -15,7 +15,7 @@ struct ha_wish {
     const struct vm_rules *base; // replaces the stored settings first, or is NULL
     const char *priority, *at_boot;
     // Each element is names separated by commas, or "none".
-    struct paths rules[HA_RULE_KINDS], hosts;
+    struct paths rules[HA_RULE_KINDS], hosts, prefer_hosts;
     const char *policies[POLICIES];
     const char *revision;                    // that the settings must still have
     void (*tell)(struct json_object *event); // as in struct copy_wish

@@ -14,6 +14,14 @@ bool ha_check_enabled(const struct cib *cib, struct text *why)
     return resources_are_enabled(cib);
 }
 
+bool ha_check_upgraded(const struct cib *cib, struct text *why)
+{
+    if (!resources_are_derived(cib))
+        text_fail(why, CODE_OTHER_RELEASE,
+                  "Pacemaker has the configuration of release 0.4.0; upgrade all hosts first");
+    return resources_are_derived(cib);
+}
+
 bool ha_check_located(const struct inventory *inventory, struct text *why)
 {
     const char *name = inventory_find_astray(inventory);

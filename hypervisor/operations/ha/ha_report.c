@@ -6,12 +6,15 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/plural.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/link/members.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
+#include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
@@ -66,6 +69,15 @@ static bool is_watched(const struct report *report, const struct xml *resource)
     return !xml_has(shown, "active", "false") && !xml_has(shown, "failed", "true");
 }
 
+// Its own host checks more than the others can, and its objection is among the warnings.
+static bool is_unfit(const struct report *report, size_t vm)
+{
+    const struct model *model = &report->inventory->model;
+    int host = model->vms[vm].host;
+    return host != MODEL_NOWHERE && model_objection(model, vm, host) != NULL &&
+           (model->vms[vm].banned_hosts & model_host_bit(host)) == 0;
+}
+
 static void add_vm(struct report *report, size_t index)
 {
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
@@ -79,12 +91,16 @@ static void add_vm(struct report *report, size_t index)
     bool is_excluded = resource == NULL && resources_is_excluded(cib, directory);
     TEXT(state, STATE_BYTES);
     TEXT(reason, WHY_BYTES);
+    TEXT(unsafe, WHY_BYTES);
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
     struct persistent_id id = {.text = ""};
     if (vm_load(vm, directory, &reason)) {
         (void)persistent_id_read_path(directory, &id);
         vm_state_find(NULL, vm, &runner, &state, &reason);
         status = vm_status_find(&report->source, vm, state.bytes, &reason);
         run_record_read(vm, &record);
+        if (resource != NULL && runner.is_running)
+            protection_list_volumes(cib, vm, &volumes, &unsafe);
         vm_unload(vm);
     }
     json_add_text(row, "name", entry->name);
@@ -100,11 +116,16 @@ static void add_vm(struct report *report, size_t index)
     json_add_text(row, "revision", ha_settings_revision(cib, report->inventory, index).digits);
     if (resource != NULL) {
         json_add_text(row, "resource", xml_get(resource, "id"));
-        json_add_text(row, "next_host", resources_get_plan(cib, resource).next);
+        json_add_text(row, "next_host",
+                      unsafe.length == 0 && !is_unfit(report, index)
+                          ? resources_get_plan(cib, resource).next
+                          : NULL);
         ha_settings_describe(cib, report->inventory, index, row);
     }
     const char *advice =
         runner.is_running ? ha_warnings_of_running(cib, resource, directory) : NULL;
+    if (unsafe.length > 0 && !is_unfit(report, index))
+        add_problem(report, "%s would not restart: %s", entry->name, unsafe.bytes);
     if (advice != NULL)
         add_problem(report, "%s runs, but Pacemaker would not restart it; %s", entry->name, advice);
     else if (runner.is_running && resource != NULL && !is_watched(report, resource))
@@ -120,8 +141,13 @@ static void add_tolerance(struct report *report)
     TEXT(why, WHY_BYTES);
     for (int i = 0; i < model->host_count; i++)
         usable += model->hosts[i].unusable == NULL;
-    while (possible + 1 < usable && admission_check(model, possible + 1, &why))
+    int spare = (int)members_count_spare_votes();
+    while (possible + 1 < usable && possible < spare && admission_check(model, possible + 1, &why))
         possible++;
+    if (wanted > spare && wanted < usable)
+        add_problem(report,
+                    "admission control keeps memory for %d failed host%s, but quorum allows %d",
+                    wanted, plural_s((uint64_t)wanted), spare);
     json_add_number(report->all, "tolerate", (uint64_t)wanted);
     json_add_number(report->all, "tolerates_now", (uint64_t)possible);
 }

@@ -15,6 +15,11 @@ static void add_rules(struct json_object *row, const struct model *model, size_t
         }
     }
     struct json_object *hosts = json_add_array(row, "hosts");
+    struct json_object *preferred = json_add_array(row, "prefer_hosts");
+    for (int i = 0; i < model->host_count; i++) {
+        if ((model->vms[vm].preferred_hosts & model_host_bit(i)) != 0)
+            json_append_text(preferred, model->hosts[i].name);
+    }
     for (int i = 0; model->vms[vm].banned_hosts != 0 && i < model->host_count; i++) {
         if ((model->vms[vm].banned_hosts & model_host_bit(i)) == 0)
             json_append_text(hosts, model->hosts[i].name);

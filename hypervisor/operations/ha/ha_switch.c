@@ -169,7 +169,9 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
     if (hosts >= (uint64_t)model->host_count)
         return failure(why, CODE_SETTING, "a cluster of %d hosts cannot tolerate %s failed ones",
                        model->host_count, value);
-    if (!admission_check(model, (int)hosts, &text))
+    struct model strict = *model;
+    strict.restart_percent = 0; // as resources_follow_load will have it
+    if (!admission_check(&strict, (int)hosts, &text))
         return failure(why, CODE_ADMISSION, "the running VMs do not tolerate %d failed host%s: %s",
                        (int)hosts, plural_s(hosts), text.bytes);
     resources_set_derived(cib, hosts);

@@ -101,7 +101,7 @@ bool host_remove(const char *name, struct text *why)
         return failure(
             why, CODE_HOST_STEP,
             "%s is still in corosync's node list; use `lunvm cluster remove`, or the tools of "
-            "whoever manages corosync",
+            "the program that manages corosync",
             name);
     if (*name == '\0' || *name == '.' || strchr(name, '/') != NULL)
         return failure(why, CODE_USAGE, "invalid host name '%s'", name);

@@ -16,6 +16,7 @@
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/manage/tolerance/standby_host.h"
 #include "hypervisor/operations/ha/ha_checks.h"
+#include "hypervisor/operations/ha/preferences.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_labels.h"
 
@@ -254,6 +255,9 @@ static bool leave(struct maintenance *work, struct text *why)
     if (!maintenance_set(host_name(work), false, why) || !set_standby(work, false, why))
         return failure_or(why, CODE_HOST_STEP);
     await_volumes(work);
+    TEXT(unmet, WHY_BYTES);
+    if (!preferences_follow(work->remarks, &unmet))
+        remark_problem(work->remarks, "%s", unmet.bytes);
     remark_note(work->remarks, "%s takes VMs again.", host_name(work));
     return true;
 }

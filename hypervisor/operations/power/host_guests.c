@@ -29,6 +29,11 @@ bool host_guests_stop(uint64_t timeout_ms, uint64_t extension_ms)
     return host_shutdown_run(timeout_ms, extension_ms, protection_may_migrate);
 }
 
+bool host_guests_stop_unmigrated(uint64_t timeout_ms, uint64_t extension_ms)
+{
+    return host_shutdown_run(timeout_ms, extension_ms, NULL);
+}
+
 static bool load_and_restore(const char *directory, const struct start_wish *wish,
                              const struct remarks *remarks)
 {

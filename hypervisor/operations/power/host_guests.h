@@ -9,6 +9,8 @@
 // Migrates, saves or shuts down each VM. The copying of memory may extend the time by
 // `extension_ms`.
 bool host_guests_stop(uint64_t timeout_ms, uint64_t extension_ms);
+// Only the VMs whose policy is not to migrate. Pacemaker would migrate them when it stops.
+bool host_guests_stop_unmigrated(uint64_t timeout_ms, uint64_t extension_ms);
 // Restores those that were saved, and with `is_boot` starts those of `lunvm autostart`. It waits
 // for their volumes and for Pacemaker until the timeout. The caller is as launch.h demands.
 bool host_guests_start(const struct start_wish *wish, bool is_boot, uint64_t timeout_ms,

@@ -22,6 +22,7 @@
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_tolerance.h"
 #include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/manage/memory/overcommit.h"
 #include "hypervisor/operations/power/host_guests.h"
 #include "hypervisor/operations/subcommand.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -142,6 +143,11 @@ static bool quit_standby(const char *name, struct text *why)
 }
 
 // Whether it listens in the end is for the caller to find out.
+static bool use_overcommit(const char *, struct text *why)
+{
+    return overcommit_refresh(&(uint64_t){0}, why);
+}
+
 static bool use_network(const char *argument, struct text *why)
 {
     enum { LISTEN_MS = 10000 };
@@ -163,11 +169,11 @@ static bool use_network(const char *argument, struct text *why)
 static const struct step {
     const char *name;
     bool (*run)(const char *argument, struct text *why);
-} steps[] = {{"ready", do_nothing},       {"close", close_host},
-             {"shutdown", shut_down},     {"unmount", unmount_volume},
-             {"mount", mount_volume},     {"resume", starter_start_host},
-             {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance},
-             {"ft-quit", quit_standby},   {"network", use_network}};
+} steps[] = {
+    {"ready", do_nothing},       {"close", close_host},         {"shutdown", shut_down},
+    {"unmount", unmount_volume}, {"mount", mount_volume},       {"resume", starter_start_host},
+    {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance}, {"ft-quit", quit_standby},
+    {"network", use_network},    {"overcommit", use_overcommit}};
 
 // NULL if there is no such step.
 static struct json_object *take_step(const char *name, const char *argument)

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/plural.h"
 #include "hypervisor/errors/failure.h"
+#include "hypervisor/manage/memory/overcommit.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/operations/target.h"
@@ -160,7 +161,10 @@ bool migration_run(const struct vm *vm, const char *host, const struct migration
     struct layout layout;
     if (!migration->skips_ha && !open_for_host(&protection, vm, host, why))
         return failure_or(why, CODE_HA);
-    if (protection.resource == NULL)
+    uint64_t percent = OVERCOMMIT_AUTO;
+    if (!migration->skips_ha && !overcommit_recall(&percent, why))
+        return false;
+    if (protection.resource == NULL && percent == OVERCOMMIT_AUTO)
         return copy_to(vm, host, migration, why);
     CLEANUP_INVENTORY struct inventory *inventory =
         inventory_read(&protection.cib, &(struct inventory_wish){.directory = vm->directory}, why);
@@ -177,6 +181,8 @@ bool migration_run(const struct vm *vm, const char *host, const struct migration
     layout_deinit(&layout);
     if (!is_allowed)
         return failure(why, code_or(why, CODE_HA), "cannot migrate %s: %s", vm->name, why->bytes);
+    if (protection.resource == NULL)
+        return copy_to(vm, host, migration, why);
     if (lacks_volume(&protection, inventory->model.hosts[target].name))
         return failure(why, CODE_HA,
                        "cannot migrate %s: Pacemaker takes one of its volumes for unavailable on "

@@ -14,6 +14,7 @@
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/protection.h"
+#include "hypervisor/manage/memory/overcommit.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/operations/boot/pending.h"
@@ -127,6 +128,7 @@ bool start_check_again(const struct vm *vm, const struct vm *then, struct text *
                           .host_name = inventory->nodes.each[inventory->nodes.own].name};
     struct model_vm *entry = &inventory->model.vms[start.index];
     entry->host = MODEL_NOWHERE;
+    entry->pending_bytes = 0;
     entry->reserved_bytes = vm_reserved_bytes(then);
     entry->load[MODEL_MEMORY] = entry->demand_bytes = vm_demand_bytes(then);
     return check_named_host(&start, why) != MODEL_NOWHERE ||
@@ -282,8 +284,11 @@ static bool start_somewhere(struct start *start, struct text *why)
         return false;
     if (!start->wish->skips_ha && !protection_open(protection, start->vm, why))
         return failure_or(why, CODE_HA);
+    uint64_t percent = OVERCOMMIT_AUTO;
+    if (!start->wish->skips_ha && !overcommit_recall(&percent, why))
+        return false;
     if (!start->is_anywhere && start->host_name == NULL && protection->resource == NULL &&
-        !resources_are_enabled(&protection->cib)) {
+        percent == OVERCOMMIT_AUTO && !resources_are_enabled(&protection->cib)) {
         protection_close(protection);
         return launch(start, why);
     }
@@ -335,7 +340,8 @@ static bool run(struct start *start, struct text *why)
     return true;
 }
 
-// HA's own start neither waits nor is checked, because it continues what was running.
+// HA's own start continues what was running, so only the loss of another VM's disk stops it. For a
+// saved VM, --force means no more than to discard its state.
 bool start_boot(struct vm *vm, const struct start_wish *wish, const struct remarks *remarks,
                 struct text *why)
 {
@@ -343,6 +349,8 @@ bool start_boot(struct vm *vm, const struct start_wish *wish, const struct remar
         return false;
     if (!wish->is_forced && !wish->skips_ha && !vm_uses_check_start(vm, why))
         return failure(why, code_or(why, CODE_START), "%s; or start it with --force", why->bytes);
+    if ((wish->is_forced ? vm_is_saved(vm) : wish->skips_ha) && !vm_uses_check_no_parent(vm, why))
+        return failure_or(why, CODE_START);
     if (!run(&(struct start){vm, wish, remarks, .way = START_BOOT}, why))
         return false;
     pending_warn(vm, remarks);
@@ -352,7 +360,8 @@ bool start_boot(struct vm *vm, const struct start_wish *wish, const struct remar
 bool start_restore(struct vm *vm, const struct start_wish *wish, const struct remarks *remarks,
                    struct text *why)
 {
-    return run(&(struct start){vm, wish, remarks, .way = START_RESTORE}, why);
+    return (vm_uses_check_no_parent(vm, why) || failure_or(why, CODE_START)) &&
+           run(&(struct start){vm, wish, remarks, .way = START_RESTORE}, why);
 }
 
 bool start_taken(struct vm *vm, const char *snapshot, const struct start_wish *wish,

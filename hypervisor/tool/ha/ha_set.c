@@ -25,8 +25,9 @@ static int set(struct vm *vm, const struct tool_options *options)
                            .tell = tool_copy_wish(options).tell};
     TEXT(why, TOOL_POWER_WHY_BYTES);
     for (int kind = 0; kind < HA_RULE_KINDS; kind++)
-        read_all(call, ha_rule_names[kind], &wish.rules[kind]);
+        read_all(call, ha_rule_options[kind], &wish.rules[kind]);
     read_all(call, "hosts", &wish.hosts);
+    read_all(call, "prefer-hosts", &wish.prefer_hosts);
     for (int name = 0; name < POLICIES; name++)
         wish.policies[name] = cli_value(call, policy_option(name));
     bool is_done = ha_change(vm, &wish, &tool_remarks, &why);
@@ -57,6 +58,14 @@ static const struct cli_option placement_options[] = {
      .help = "Never run it on a host with one of these VMs",
      .repeats = true},
     {.name = "hosts", .value = "HOSTS", .help = "Run it only on these hosts", .repeats = true},
+    {.name = "prefer-apart",
+     .value = "VMS",
+     .help = "Keep it apart from these VMs while there are enough hosts",
+     .repeats = true},
+    {.name = "prefer-hosts",
+     .value = "HOSTS",
+     .help = "Run it on one of these hosts while one can take it",
+     .repeats = true},
     {.name = "at-boot",
      .value = "yes|no",
      .help = "Whether it starts again after the whole cluster was down (default: yes)"},

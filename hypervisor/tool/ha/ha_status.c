@@ -17,16 +17,23 @@ static const char *text_of(struct json_object *row, const char *name)
     return text != NULL && *text != '\0' ? text : "-";
 }
 
+static void describe_list(struct json_object *row, const char *member, const char *option,
+                          struct text *text)
+{
+    for (unsigned i = 0; i < json_count(row, member); i++) {
+        if (i == 0)
+            text_add(text, " %s", option);
+        text_add(text, "%c%s", i == 0 ? '=' : ',',
+                 json_object_get_string(json_element(row, member, i)));
+    }
+}
+
 static void describe_settings(struct json_object *row, struct text *text)
 {
-    static const char *const lists[] = {"after", "with", "apart", "hosts"};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
-        struct json_object *names = json_object_object_get(row, lists[i]);
-        for (size_t j = 0; j < json_object_array_length(names); j++)
-            text_add(text, "%s%s%s%s", j == 0 ? " " : "", j == 0 ? lists[i] : "",
-                     j == 0 ? "=" : ",",
-                     json_object_get_string(json_object_array_get_idx(names, j)));
-    }
+    for (int kind = 0; kind < HA_RULE_KINDS; kind++)
+        describe_list(row, ha_rule_names[kind], ha_rule_options[kind], text);
+    describe_list(row, "hosts", "hosts", text);
+    describe_list(row, "prefer_hosts", "prefer-hosts", text);
     if (!json_flag(row, "at_boot"))
         text_add(text, " at-boot=no");
     for (int name = 0; name < POLICIES; name++) {
@@ -76,8 +83,9 @@ static void print(struct json_object *all)
     struct json_object *problems = json_object_object_get(all, "problems");
     escape_printf("Pacemaker's coordinator: %s\n", text_of(all, "coordinator"));
     if (json_object_object_get(all, "tolerate") != NULL) {
-        escape_printf("Host failures that memory and rules allow: %s (admission control: %s)\n\n",
-                      text_of(all, "tolerates_now"), text_of(all, "tolerate"));
+        escape_printf(
+            "Host failures that quorum, memory and rules allow: %s (admission control: %s)\n\n",
+            text_of(all, "tolerates_now"), text_of(all, "tolerate"));
         print_hosts(json_object_object_get(all, "hosts"));
         (void)putchar('\n');
         print_vms(json_object_object_get(all, "vms"));

@@ -224,7 +224,9 @@ static void print_table(struct json_object *rows)
                      json_object_get_string(json_element(row, "missing_volumes", j)));
         add_cell(&table, row, "name", false);
         cli_table_add(&table, "%s%s%s%s%s", is_online ? "online" : "offline",
-                      json_flag(row, "maintenance") ? ", maintenance" : "",
+                      !json_flag(row, "maintenance") ? ""
+                      : json_number(row, "vms") > 0  ? ", maintenance (unfinished)"
+                                                     : ", maintenance",
                       json_flag(row, "shutting_down") ? ", shutting down" : "",
                       is_online && !json_flag(row, "listening") ? ", not listening" : "",
                       missing.bytes);

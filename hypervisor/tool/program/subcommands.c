@@ -22,14 +22,14 @@ extern const struct cli_command tool_alert_command, tool_history_command, tool_l
     tool_monitor_command, tool_status_command, tool_tasks_command;
 extern const struct cli_command tool_backup_job_command, tool_catalog_command, tool_place_command,
     tool_replicate_command;
-extern const struct cli_command tool_trash_command;
+extern const struct cli_command tool_overcommit_command, tool_trash_command;
 
 static const struct cli_command host_command = {
     .name = "host",
     .summary = "List, empty and remove hosts, and run their services",
     .subcommands = CLI_COMMANDS(
         CLI_HEADING("Hosts of the cluster"), &tool_hosts_command, &tool_maintenance_command,
-        &tool_drain_command, &tool_cpu_command, &tool_host_remove_command,
+        &tool_drain_command, &tool_cpu_command, &tool_overcommit_command, &tool_host_remove_command,
 
         CLI_HEADING("This host"), &tool_passthrough_command, &tool_host_shutdown_command,
         &tool_host_start_command, &tool_service_command, &tool_listen_command,

@@ -122,6 +122,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {"settings restore", "host.settings", "restore", "restored", "the settings of %1", HOST, NULL},
     {"settings adopt", "host.settings", "adopt", "adopted", "the copy %1", HOST, NULL},
     {"settings reset", "host.settings", "reset", "reset", "the settings on %1", HOST, NULL},
+    {"host overcommit", "host.settings", "set", "set", "the overcommit ratio to %1", HOST, "1"},
     {"settings network", "host.settings", "set", "set", "the migration network to %1", HOST, "1"},
     {"host remove", "host.remove", "remove", "removed", "the host %1", HOST, NULL},
     {"host cpu|cpu", "host.cpu", "change", "changed", "the CPU baselines[ of %1]", HOST,

@@ -176,12 +176,13 @@ static void filter_vms(const struct caller *caller, struct json_object *rows)
 // Its sentences and its rules name other VMs.
 static void filter_ha(const struct caller *caller, struct json_object *ha)
 {
-    static const char *const rules[] = {"after", "with", "apart"};
+    static const char *const rules[] = {"after", "with", "apart", "prefer_apart"};
+    enum { RULES = sizeof(rules) / sizeof(rules[0]) };
     struct json_object *vms = json_object_object_get(ha, "vms");
     filter_vms(caller, vms);
     json_add_array(ha, "problems");
-    for (size_t i = 0; i < json_length(vms) * 3; i++)
-        json_object_object_del(json_at(vms, i / 3), rules[i % 3]);
+    for (size_t i = 0; i < json_length(vms) * RULES; i++)
+        json_object_object_del(json_at(vms, i / RULES), rules[i % RULES]);
 }
 
 // A job has no folder or tags by which it could be judged.

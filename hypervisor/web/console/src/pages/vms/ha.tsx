@@ -31,6 +31,8 @@ const RULES = [
     ["with", "Keep with", "VMs, separated by commas"],
     ["apart", "Keep apart from", "VMs, separated by commas"],
     ["hosts", "Only on hosts", "Any host"],
+    ["prefer_apart", "If possible, keep apart from", "VMs, separated by commas"],
+    ["prefer_hosts", "If possible, on hosts", "Any host"],
 ] as const;
 
 function choiceOf(ha: HaVm | undefined, name: (typeof CHOICES)[number][0]): string | undefined {
@@ -78,7 +80,7 @@ function HaDialog({ vm, ha }: { vm: Vm; ha?: HaVm }) {
                     isRequired
                 />
             ))}
-            {RULES.filter(([name]) => name === "hosts" || mayNameOthers).map(([name, label, placeholder]) => (
+            {RULES.filter(([name]) => name.endsWith("hosts") || mayNameOthers).map(([name, label, placeholder]) => (
                 <TextField
                     key={name}
                     name={name}

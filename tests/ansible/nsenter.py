@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ansible's connection to a host of the tests, whose ansible_host is the ID of one of its processes."""
+"""Ansible's connection to a host of the tests, whose ansible_host is the ID of one of its processes, or a file with that."""
 from __future__ import annotations
 
 import shlex
@@ -21,7 +21,9 @@ class Connection(ConnectionBase):
         """Each command enters the host by itself."""
 
     def exec_command(self, cmd: str, in_data: bytes | None = None, sudoable: bool = True) -> tuple[int, bytes, bytes]:
-        enter = ["nsenter", "--target", str(self._play_context.remote_addr), "--all", "--root", "--wdns=/"]
+        host = str(self._play_context.remote_addr)
+        process = host if host.isdigit() else Path(host).read_text().strip()
+        enter = ["nsenter", "--target", process, "--all", "--root", "--wdns=/"]
         done = subprocess.run([*enter, "sh", "-c", cmd], input=in_data or b"", capture_output=True)
         return done.returncode, done.stdout, done.stderr
 

@@ -32,8 +32,8 @@ enum cluster_subcommand {
     .examples = program " cluster remove h4\n"
 #define CLUSTER_REPLACE_TEXTS(program)                                                             \
     .name = "replace", .operands = "HOST[=ADDRESS]",                                               \
-    .summary = "Let another machine take the place of a host that is off",                         \
-    .notes = "Gives the cluster a new key, which shuts the old machine out, and prints the "       \
+    .summary = "Let a new host take the place of one that is off",                                 \
+    .notes = "Gives the cluster a new key, which shuts the old host out, and prints the "          \
              "command for the new one.",                                                           \
     .examples = program " cluster replace h2\n"
 #define CLUSTER_SET_ADDRESS_TEXTS(program)                                                         \

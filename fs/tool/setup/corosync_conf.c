@@ -19,6 +19,11 @@
 // keeps its quorum; an explicit wait_for_all would need a restart.
 #define TWO_NODE_LINE "    two_node: 1\n"
 
+// A host that reloads slowly cannot read the first packets with a new key. The others give up the
+// old key after two rotations of the token, and by default it asks again only after five (rule
+// 147).
+#define RETRANSMIT_LINE "    miss_count_const: 1\n"
+
 // --- writing ---------------------------------------------------------------------------------
 
 static void add_node(const struct node_entry *node, struct text *out)
@@ -51,7 +56,7 @@ void corosync_conf_generate(const char *cluster_name, const struct node_list *li
     text_add(out,
              MARK " Keep this file the same on all hosts.\n"
                   "totem {\n    version: 2\n    cluster_name: %s\n    transport: knet\n"
-                  "    crypto_cipher: aes256\n    crypto_hash: sha256\n}\n"
+                  "    crypto_cipher: aes256\n    crypto_hash: sha256\n" RETRANSMIT_LINE "}\n"
                   "logging {\n    to_syslog: yes\n}\n"
                   "quorum {\n    provider: corosync_votequorum\n%s}\n",
              cluster_name, list->count == 2 ? TWO_NODE_LINE : "");
@@ -61,7 +66,7 @@ void corosync_conf_generate(const char *cluster_name, const struct node_list *li
 bool corosync_conf_replace_nodes(const char *text, const struct corosync_conf *conf,
                                  const struct node_list *list, struct text *out)
 {
-    if (conf->nodelist_begin == 0 || conf->quorum_end == 0)
+    if (conf->nodelist_begin == 0 || conf->quorum_end == 0 || conf->totem_end == 0)
         return false;
     for (size_t at = 0, length; text[at] != '\0'; at += length) {
         length = strcspn(text + at, "\n");
@@ -70,8 +75,10 @@ bool corosync_conf_replace_nodes(const char *text, const struct corosync_conf *c
             corosync_conf_add_nodes(list, out);
         if (at == conf->quorum_end && list->count == 2 && !conf->breaks_ties)
             text_add(out, TWO_NODE_LINE);
+        if (at == conf->totem_end)
+            text_add(out, RETRANSMIT_LINE);
         if ((at < conf->nodelist_begin || at > conf->nodelist_end) &&
-            (at == 0 || at != conf->two_node_line))
+            (at == 0 || (at != conf->two_node_line && at != conf->retransmit_line)))
             text_add(out, "%.*s", (int)length, text + at);
     }
     return !out->truncated;
@@ -130,6 +137,8 @@ static void close_section(struct parser *parser)
         parser->conf->nodelist_end = parser->offset;
     if (is_in(parser, "/quorum"))
         parser->conf->quorum_end = parser->offset;
+    if (is_in(parser, "/totem"))
+        parser->conf->totem_end = parser->offset;
     if (slash != NULL)
         *slash = '\0';
     else
@@ -188,6 +197,8 @@ static void take_value(struct parser *parser, const char *key, const char *value
     text_add(&line, "%s: %s", key, value);
     if (is_in(parser, "/quorum") && strcmp(key, "two_node") == 0)
         conf->two_node_line = parser->offset;
+    else if (is_in(parser, "/totem") && strcmp(key, "miss_count_const") == 0)
+        conf->retransmit_line = parser->offset;
     else if (is_within(parser, "/totem") || is_within(parser, "/quorum"))
         conf->shared_settings += crc32c(0, line.bytes, line.length); // in any order
     else if (is_within(parser, "/nodelist") &&

@@ -27,7 +27,7 @@ struct corosync_conf {
     const char *obstacle; // a setting with which the nodes or the key cannot be changed, or NULL
     bool breaks_ties;     // by a setting that excludes two_node
     // Offsets of lines in the text; 0 if there is no such line.
-    size_t nodelist_begin, nodelist_end, quorum_end, two_node_line;
+    size_t nodelist_begin, nodelist_end, quorum_end, two_node_line, totem_end, retransmit_line;
 };
 
 void corosync_conf_generate(const char *cluster_name, const struct node_list *list,
@@ -36,7 +36,8 @@ void corosync_conf_generate(const char *cluster_name, const struct node_list *li
 void corosync_conf_parse(const char *text, struct corosync_conf *conf);
 // The section "nodelist", which corosync_conf_parse also takes by itself.
 void corosync_conf_add_nodes(const struct node_list *list, struct text *out);
-// Copies `text`, from which `conf` was parsed, with these nodes and with two_node set for their
-// number. All other lines are kept. False if a section is missing or `out` is too small.
+// Copies `text`, from which `conf` was parsed, with these nodes, two_node for their number and
+// our miss_count_const. All other lines are kept. False if a section is missing or `out` is too
+// small.
 bool corosync_conf_replace_nodes(const char *text, const struct corosync_conf *conf,
                                  const struct node_list *list, struct text *out);

@@ -88,7 +88,8 @@ static bool collect(struct cluster_change *change, uint64_t number, struct json_
             json_object_array_add(answers, json_object_get(message));
         uint32_t gone = message == NULL ? find_silent(change, hosts, answers, true) : 0;
         if (gone != 0 || (message == NULL && setup_deadline(0) >= deadline)) {
-            text_add(why, "%s has not answered", name_of(change, gone != 0 ? gone : silent));
+            text_add(why, "%s has not answered: it has failed, or has another " COROSYNC_KEY_PATH,
+                     name_of(change, gone != 0 ? gone : silent));
             return false;
         }
     }
@@ -199,17 +200,47 @@ static uint32_t find_differing(const struct cluster_change *change,
     return 0;
 }
 
-// A host that could not write its files must not be left with another key than the rest.
+static void drop_host(struct cluster_change *change, uint32_t node_id)
+{
+    for (size_t i = json_length(change->present); i-- > 0;) {
+        if (id_at(change->present, i) == node_id)
+            json_object_array_del_idx(change->present, i, 1);
+    }
+}
+
+static bool has_other_key(const struct cluster_change *change)
+{
+    CLEANUP_JSON struct json_object *own = json_object_new_object();
+    bool has = false;
+    key_envelope_add_digest(own, change->corosync->key, change->corosync->key_bytes);
+    for (size_t i = 0; i < json_length(change->survey); i++)
+        has |=
+            strcmp(json_text(json_at(change->survey, i), "digest"), json_text(own, "digest")) != 0;
+    return has;
+}
+
+// A host that could not write its files must not be left with another key than the rest. The count
+// rises again, because no host takes an earlier one.
 static bool take_back(struct cluster_change *change, const char *cause)
 {
+    CLEANUP_FREE struct node_list *list = memory_new(sizeof(*list));
     TEXT(why, WHY_BYTES);
+    TEXT(lost, WHY_BYTES);
+    for (uint32_t gone; (gone = find_silent(change, change->present, NULL, true)) != 0;) {
+        text_add(&lost, ". If %s cannot rejoin, run 'lunfs cluster replace %s'",
+                 name_of(change, gone), name_of(change, gone));
+        drop_host(change, gone);
+    }
+    *list = change->corosync->conf.list;
+    list->change += 2;
     bool is_undone =
-        survey(change) && (store(change, change->corosync, &why) ||
-                           (survey(change) && find_differing(change, change->corosync) == 0));
-    return setup_fail("%s. %s", cause,
+        corosync_host_set_nodes(change->corosync, list) && survey(change) &&
+        (store(change, change->corosync, &why) || (survey(change) && !has_other_key(change)));
+    return setup_fail("%s. %s%s", cause,
                       is_undone ? "This step was undone; correct the cause and repeat the command"
-                                : "The hosts' files may differ now: repeat this command before "
-                                  "you restart a host");
+                                : "The hosts' keys may differ now: repeat this command before "
+                                  "you restart a host",
+                      lost.bytes);
 }
 
 static bool install(struct cluster_change *change, const struct corosync_host *wanted)
@@ -234,6 +265,13 @@ static void wipe_host(struct corosync_host **host)
     free(*host);
 }
 
+// By corosync-quorumtool -e, which the next reload undoes.
+static bool has_forced_quorum(const struct cluster_change *change)
+{
+    return corosync_host_votes().expected < change->corosync->conf.list.count &&
+           json_length(change->present) < change->corosync->conf.list.count;
+}
+
 enum change_kind { SAME_AGAIN, NEW_NODES, NEW_KEY };
 
 static bool apply(struct cluster_change *change, const struct node_list *list,
@@ -241,6 +279,9 @@ static bool apply(struct cluster_change *change, const struct node_list *list,
 {
     __attribute__((cleanup(wipe_host))) struct corosync_host *wanted = memory_new(sizeof(*wanted));
     CLEANUP_FREE struct node_list *counted = memory_new(sizeof(*counted));
+    if (has_forced_quorum(change) && json_length(change->present) < list->count)
+        return setup_fail("this change would end the quorum that was given by hand; first take all "
+                          "absent hosts out with 'lunfs cluster remove'");
     *wanted = *change->corosync;
     *counted = *list;
     counted->change = wanted->conf.list.change + (kind != SAME_AGAIN);
@@ -257,12 +298,11 @@ bool cluster_change_nodes(struct cluster_change *change, const struct node_list 
     return apply(change, list, NEW_NODES);
 }
 
-// A host that refused the reload would keep the old key, and be cut off. So one is tried first.
 bool cluster_change_key(struct cluster_change *change)
 {
     const struct node_list *list = &change->corosync->conf.list;
     setup_announce(change->setup, "give all hosts a new key");
-    return apply(change, list, SAME_AGAIN) && apply(change, list, NEW_KEY);
+    return apply(change, list, NEW_KEY);
 }
 
 // --- addresses -------------------------------------------------------------------------------
@@ -303,12 +343,17 @@ bool cluster_change_addresses(struct cluster_change *change, const struct node_l
     if (!walk(change, goal, true))
         return false;
     bool is_done = walk(change, goal, false);
-    for (unsigned link = before->nodes[0].link_count; link < goal->nodes[0].link_count; link++)
+    // A command that finds nothing to do may repeat one that was still waiting for a link.
+    bool is_repeated = change->corosync->conf.list.change == before->change;
+    for (unsigned link = is_repeated ? 0 : before->nodes[0].link_count;
+         link < goal->nodes[0].link_count; link++)
         is_done = is_done && await_link(change, (int)link);
-    return is_done || setup_fail(walk(change, before, false)
-                                     ? "all hosts have their old addresses"
-                                     : "the change is unfinished: keep the old and the new "
-                                       "addresses, and repeat this command");
+    if (is_done || is_repeated)
+        return is_done;
+    return setup_fail(walk(change, before, false)
+                          ? "all hosts have their old addresses"
+                          : "the change is unfinished: keep the old and the new "
+                            "addresses, and repeat this command");
 }
 
 // --- leaving ---------------------------------------------------------------------------------
@@ -323,6 +368,23 @@ static bool ask_host(struct cluster_change *change, const char *what, uint32_t n
 bool cluster_change_check_leaving(struct cluster_change *change, uint32_t node_id)
 {
     return ask_host(change, "may-leave", node_id);
+}
+
+bool cluster_change_check_gone(struct cluster_change *change, uint32_t node_id)
+{
+    CLEANUP_JSON struct json_object *request = new_request("is-gone", change->present);
+    TEXT(why, WHY_BYTES);
+    uint64_t volume_count = 0;
+    json_add_number(request, "node", node_id);
+    CLEANUP_JSON struct json_object *answers = exchange(change, request, &why);
+    if (answers == NULL)
+        return setup_fail("%s", why.bytes);
+    for (size_t i = 0; i < json_length(answers); i++)
+        volume_count += json_number(json_at(answers, i), "volumes");
+    return volume_count > 0 ||
+           setup_fail("no running host has a volume mounted, so nothing shows that %s has stopped "
+                      "writing; mount the volumes first",
+                      name_of(change, node_id));
 }
 
 // -1 if corosync does not say.
@@ -355,11 +417,10 @@ bool cluster_change_send_away(struct cluster_change *change, uint32_t node_id)
     if (setup_announce(change->setup, "unmount the volumes of %s, and stop its corosync",
                        name_of(change, node_id)) &&
         !(ask_host(change, "leave", node_id) && retire(change, node_id)))
-        return false;
-    for (size_t i = json_length(change->present); i-- > 0;) {
-        if (id_at(change->present, i) == node_id)
-            json_object_array_del_idx(change->present, i, 1);
-    }
+        return setup_fail("repeat this command. To keep %s instead, mount its volumes, and enable "
+                          "and start its Pacemaker if it had one",
+                          name_of(change, node_id));
+    drop_host(change, node_id);
     return true;
 }
 
@@ -441,17 +502,20 @@ static bool check_settings(const struct cluster_change *change)
     return true;
 }
 
+// Nothing shows which key corosync runs with, so it always reloads. That also finds a host that
+// refuses a reload, and would be cut off by a new key.
 static bool settle(struct cluster_change *change)
 {
     CLEANUP_FREE struct node_list *list = memory_new(sizeof(*list));
     uint32_t differing = find_differing(change, change->corosync);
     *list = change->corosync->conf.list;
-    if (differing != 0) {
+    if (has_forced_quorum(change))
+        return true; // the removal of the absent hosts is the first reload
+    if (differing != 0)
         setup_announce(change->setup, "bring the configuration of %s up to date",
                        name_of(change, differing));
-        if (!apply(change, list, SAME_AGAIN))
-            return false;
-    }
+    if (!apply(change, list, SAME_AGAIN))
+        return false;
     if (list->spare.is_used)
         setup_announce(change->setup, "end an interrupted change of addresses");
     link_steps_settle(list);

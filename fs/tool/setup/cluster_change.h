@@ -38,6 +38,8 @@ bool cluster_change_nodes(struct cluster_change *change, const struct node_list 
 bool cluster_change_addresses(struct cluster_change *change, const struct node_list *goal);
 bool cluster_change_key(struct cluster_change *change);
 
+// Fails while that absent host may still write to a volume that any present one has mounted.
+bool cluster_change_check_gone(struct cluster_change *change, uint32_t node_id);
 // These are for a host that is present. After the second it is not.
 bool cluster_change_check_leaving(struct cluster_change *change, uint32_t node_id);
 bool cluster_change_send_away(struct cluster_change *change, uint32_t node_id);

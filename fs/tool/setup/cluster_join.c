@@ -77,7 +77,9 @@ static bool check_token_is_current(const struct setup_host *host, const struct n
     int64_t issued_s = host->invitation.issued_s;
     char name[FORMAT_NODE_NAME_BYTES];
     if (issued_s != 0 && time(NULL) - issued_s > (int64_t)TOKEN_DAYS * DAY_S)
-        return setup_fail("the token is more than %d days old. " NEW_TOKEN, TOKEN_DAYS);
+        return setup_fail(
+            "the token is more than %d days old, or a host's clock is wrong. " NEW_TOKEN,
+            TOKEN_DAYS);
     return !setup_volume_has_other_user(&host->volume, list, issued_s, name) ||
            setup_fail(
                "the token is out of date: it does not list %s, which uses the volume. " NEW_TOKEN,

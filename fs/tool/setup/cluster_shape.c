@@ -81,14 +81,6 @@ static const struct node_entry *find_listed(const struct shape *shape, const cha
     return node;
 }
 
-static bool check_gone(const struct shape *shape, const struct node_entry *node)
-{
-    bool is_gone = true;
-    for (size_t i = 0; is_gone && i < shape->mounts.count; i++)
-        is_gone = host_volume_check_gone(shape->mounts.each[i], node);
-    return is_gone;
-}
-
 // --- a token for a new host ------------------------------------------------------------------
 
 static bool find_volumes(struct shape *shape, const char *only)
@@ -166,10 +158,11 @@ static bool check_removal(struct shape *shape, const char *name)
         return setup_fail("%s is this host; run the command on one that stays", name);
     return cluster_change_is_present(&shape->change, node->id)
                ? shape->assumes_empty || cluster_change_check_leaving(&shape->change, node->id)
-               : check_gone(shape, node);
+               : cluster_change_check_gone(&shape->change, node->id);
 }
 
-// The absent ones go first, and then one at a time, so that the rest keeps its quorum.
+// The absent ones go first and together, the others one at a time, so that the rest keeps its
+// quorum.
 static bool remove_listed(struct shape *shape, bool is_present)
 {
     for (unsigned i = 0; i < shape->named.count; i++) {
@@ -181,15 +174,16 @@ static bool remove_listed(struct shape *shape, bool is_present)
             return false;
         setup_announce(&shape->host->setup, "remove %s on all hosts", name);
         node_list_remove(&shape->list, name);
-        if (!cluster_change_nodes(&shape->change, &shape->list))
+        if (is_present && !cluster_change_nodes(&shape->change, &shape->list))
             return false;
     }
-    return true;
+    return shape->list.count == shape->host->corosync.conf.list.count ||
+           cluster_change_nodes(&shape->change, &shape->list);
 }
 
 static bool remove_all(struct shape *shape)
 {
-    bool is_done = host_volumes_list(&shape->mounts);
+    bool is_done = true;
     for (unsigned i = 0; is_done && i < shape->named.count; i++)
         is_done = check_removal(shape, shape->named.nodes[i].name);
     is_done = is_done && remove_listed(shape, false) && remove_listed(shape, true) &&
@@ -248,7 +242,8 @@ static bool replace(struct shape *shape)
         return false;
     if (cluster_change_is_present(&shape->change, node->id))
         return setup_fail("%s is running; empty it and power it off first", node->name);
-    return find_volumes(shape, NULL) && check_gone(shape, node) && set_addresses(shape) &&
+    return find_volumes(shape, NULL) && cluster_change_check_gone(&shape->change, node->id) &&
+           (shape->named.nodes[0].link_count == 0 || set_addresses(shape)) &&
            cluster_change_key(&shape->change) && invite(shape);
 }
 

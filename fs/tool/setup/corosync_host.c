@@ -17,8 +17,6 @@
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_programs.h"
 
-#define KEY_PATH "/etc/corosync/authkey"
-
 // --- the running corosync --------------------------------------------------------------------
 
 struct running {
@@ -104,12 +102,12 @@ static bool load_running_key(struct corosync_host *host)
 static bool load_key_file(struct corosync_host *host)
 {
     struct setup_file file;
-    bool is_read = setup_file_read(KEY_PATH, &file);
+    bool is_read = setup_file_read(COROSYNC_KEY_PATH, &file);
     CLEANUP_FREE char *bytes = file.bytes;
     if (!is_read)
         return false;
     if (file.length == 0)
-        return setup_fail(KEY_PATH
+        return setup_fail(COROSYNC_KEY_PATH
                           " is missing or empty; copy it from another host of the cluster");
     host->key_bytes = file.length < sizeof(host->key) ? file.length : sizeof(host->key);
     memcpy(host->key, bytes, host->key_bytes);
@@ -153,9 +151,9 @@ bool corosync_host_install(struct setup *setup, struct corosync_host *host)
 {
     corosync_conf_parse(host->text, &host->conf);
     return setup_file_back_up(setup, COROSYNC_CONF_PATH, 0644) &&
-           setup_file_back_up(setup, KEY_PATH, 0400) &&
-           (!setup_announce(setup, "write " KEY_PATH) ||
-            setup_file_write(KEY_PATH, host->key, host->key_bytes, 0400)) &&
+           setup_file_back_up(setup, COROSYNC_KEY_PATH, 0400) &&
+           (!setup_announce(setup, "write " COROSYNC_KEY_PATH) ||
+            setup_file_write(COROSYNC_KEY_PATH, host->key, host->key_bytes, 0400)) &&
            (!setup_announce(setup, "write " COROSYNC_CONF_PATH) ||
             setup_file_write(COROSYNC_CONF_PATH, host->text, strlen(host->text), 0644));
 }
@@ -167,26 +165,30 @@ bool corosync_host_set_nodes(struct corosync_host *host, const struct node_list 
         return setup_fail("cannot change " COROSYNC_CONF_PATH ", because it has %s",
                           host->conf.obstacle);
     if (!corosync_conf_replace_nodes(host->text, &host->conf, list, &text))
-        return setup_fail("cannot change " COROSYNC_CONF_PATH ": it has no nodelist or quorum "
-                          "section, or is too long");
+        return setup_fail("cannot change " COROSYNC_CONF_PATH ": it lacks the section totem, "
+                          "quorum or nodelist, or is too long");
     text_copy(host->text, sizeof(host->text), text.bytes);
     corosync_conf_parse(host->text, &host->conf);
     return true;
 }
 
-static bool update_file(const char *path, const void *bytes, size_t length, mode_t mode)
+// `former` is NULL, or gets the old content.
+static bool update_file(const char *path, const void *bytes, size_t length, mode_t mode,
+                        const char *former)
 {
     struct setup_file file;
     bool is_read = setup_file_read(path, &file);
     CLEANUP_FREE char *old = file.bytes;
     return is_read && ((file.length == length && memcmp(old, bytes, length) == 0) ||
-                       setup_file_write(path, bytes, length, mode));
+                       ((former == NULL || setup_file_write(former, old, file.length, mode)) &&
+                        setup_file_write(path, bytes, length, mode)));
 }
 
 bool corosync_host_store(const struct corosync_host *host)
 {
-    return update_file(KEY_PATH, host->key, host->key_bytes, 0400) &&
-           update_file(COROSYNC_CONF_PATH, host->text, strlen(host->text), 0644);
+    return update_file(COROSYNC_KEY_PATH, host->key, host->key_bytes, 0400,
+                       COROSYNC_FORMER_KEY_PATH) &&
+           update_file(COROSYNC_CONF_PATH, host->text, strlen(host->text), 0644, NULL);
 }
 
 bool corosync_host_make_key(struct corosync_host *host)
@@ -264,5 +266,5 @@ bool corosync_host_retire(struct setup *setup)
     return (setup_has_systemd() ? setup_program_run(CHILD_ARGUMENTS("systemctl", "disable", "--now",
                                                                     "corosync.service"))
                                 : stop_without_systemd(setup)) &&
-           move_aside(COROSYNC_CONF_PATH) && move_aside(KEY_PATH);
+           move_aside(COROSYNC_CONF_PATH) && move_aside(COROSYNC_KEY_PATH);
 }

@@ -7,11 +7,14 @@
 #include <stdint.h>
 
 #include "base/host/corosync_map.h"
+#include "fs/protocol/run_lock.h"
 #include "fs/tool/setup/corosync_conf.h"
 
 struct setup;
 
-#define COROSYNC_CONF_PATH "/etc/corosync/corosync.conf"
+#define COROSYNC_CONF_PATH       "/etc/corosync/corosync.conf"
+#define COROSYNC_KEY_PATH        "/etc/corosync/authkey"
+#define COROSYNC_FORMER_KEY_PATH RUN_DIRECTORY "/former-authkey" // see group_channel.h
 
 enum { COROSYNC_PORT = 5405 }; // of link 0; each further link has the next
 

@@ -1,14 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/setup/group_channel.h"
 
+#include <fcntl.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
+#include "base/endian.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/tool/setup/corosync_host.h"
 #include "fs/tool/setup/setup.h"
+
+enum { KEYS = 2 };
+
+static const char *const key_paths[KEYS] = {COROSYNC_KEY_PATH, COROSYNC_FORMER_KEY_PATH};
 
 static struct cpg_name name_of(const char *group)
 {
@@ -24,10 +34,50 @@ static struct group_channel *channel_of(cpg_handle_t handle)
     return context;
 }
 
+struct signatures {
+    uint8_t each[KEYS][SHA256_DIGEST_LENGTH];
+};
+
+// False if there is no such key.
+static bool sign(const char *key_path, uint32_t node_id, const char *text, size_t length,
+                 uint8_t signature[SHA256_DIGEST_LENGTH])
+{
+    uint8_t key[COROSYNC_KEY_BYTES_MAX];
+    struct {
+        le32_t node_id;
+        uint8_t digest[SHA256_DIGEST_LENGTH];
+    } signed_part = {.node_id = le32_make(node_id)};
+    CLEANUP_CLOSE int file = open(key_path, O_RDONLY | O_CLOEXEC);
+    ssize_t key_bytes = file >= 0 ? read(file, key, sizeof(key)) : -1;
+    SHA256((const uint8_t *)text, length, signed_part.digest);
+    bool is_signed =
+        key_bytes > 0 && HMAC(EVP_sha256(), key, (int)key_bytes, (uint8_t *)&signed_part,
+                              sizeof(signed_part), signature, NULL) != NULL;
+    explicit_bzero(key, sizeof(key));
+    return is_signed;
+}
+
+static bool is_genuine(const struct signatures *given, uint32_t node_id, const char *text,
+                       size_t length)
+{
+    bool is = false;
+    for (int key = 0; key < KEYS; key++) {
+        uint8_t own[SHA256_DIGEST_LENGTH];
+        bool has_key = sign(key_paths[key], node_id, text, length, own);
+        for (int i = 0; has_key && i < KEYS; i++)
+            is |= CRYPTO_memcmp(own, given->each[i], sizeof(own)) == 0;
+    }
+    return is;
+}
+
 static void deliver(cpg_handle_t handle, const struct cpg_name *, uint32_t node_id, uint32_t,
                     void *bytes, size_t length)
 {
-    struct json_object *message = json_record_decode(bytes, length);
+    const char *text = (char *)bytes + sizeof(struct signatures);
+    size_t text_bytes = length - sizeof(struct signatures);
+    if (length <= sizeof(struct signatures) || !is_genuine(bytes, node_id, text, text_bytes))
+        return;
+    struct json_object *message = json_record_decode(text, text_bytes);
     if (message != NULL)
         json_add_number(message, "from", node_id);
     channel_of(handle)->received = message;
@@ -93,13 +143,17 @@ bool group_channel_send(struct group_channel *channel, struct json_object *messa
                         uint64_t timeout_ms)
 {
     uint64_t deadline = setup_deadline(timeout_ms);
-    struct iovec part;
+    struct signatures signatures = {0};
+    size_t length;
     cs_error_t result;
-    part.iov_base = (char *)json_record_encode(message, JSON_C_TO_STRING_PLAIN, &part.iov_len);
-    if (part.iov_base == NULL)
+    const char *text = json_record_encode(message, JSON_C_TO_STRING_PLAIN, &length);
+    if (text == NULL)
         return false;
+    for (int key = 0; key < KEYS; key++)
+        sign(key_paths[key], channel->own_id, text, length, signatures.each[key]);
+    const struct iovec parts[] = {{&signatures, sizeof(signatures)}, {(char *)text, length}};
     do
-        result = cpg_mcast_joined(channel->handle, CPG_TYPE_AGREED, &part, 1);
+        result = cpg_mcast_joined(channel->handle, CPG_TYPE_AGREED, parts, 2);
     while (result == CS_ERR_TRY_AGAIN && setup_pause_until(deadline));
     return result == CS_OK;
 }

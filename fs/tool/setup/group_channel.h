@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // JSON objects for all members of one of corosync's process groups. Every member gets them in the
-// same order, the sender too. corosync authenticates and encrypts them with the key that it runs
-// with, whatever the key's file has by now.
+// same order, the sender too. corosync encrypts them with the key that it runs with, whatever the
+// key's file has by now. Pacemaker lets the group haclient use corosync, so a message is also
+// signed with the key's file, which only root can read. While that changes, the former one counts
+// too.
+//
+//   │ HMAC-SHA256 by the key │ by the former key │ JSON │        each of the node ID and the JSON
 #pragma once
 
 #include <corosync/cpg.h>

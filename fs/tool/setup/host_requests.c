@@ -30,16 +30,18 @@ static bool is_same_node(const struct corosync_node *running, const struct node_
     return is_same;
 }
 
-// The entry is missing before the first reload.
+// The status is missing before the first reload, and is not set after a syntax error.
 static bool has_refused_reload(void)
 {
     int32_t status = CS_OK;
+    uint8_t is_stuck = 0;
     cmap_handle_t cmap;
     if (cmap_initialize(&cmap) != CS_OK)
         return true;
     cs_error_t result = cmap_get_int32(cmap, "config.reload_status", &status);
+    cmap_get_uint8(cmap, "config.totemconfig_reload_in_progress", &is_stuck);
     cmap_finalize(cmap);
-    return result == CS_OK ? status != CS_OK : result != CS_ERR_NOT_EXIST;
+    return is_stuck != 0 || (result == CS_OK ? status != CS_OK : result != CS_ERR_NOT_EXIST);
 }
 
 static bool survey(const struct host_request *call, struct corosync_host *host)
@@ -67,6 +69,9 @@ static bool take_nodes(const struct host_request *call, struct corosync_host *ho
     corosync_conf_parse(json_text(call->request, "nodes"), sent);
     if (sent->obstacle != NULL || node_list_find_id(&sent->list, call->own_id) == NULL)
         return setup_fail("the new node list lacks this host, or is malformed");
+    if (sent->list.change < host->conf.list.change)
+        return setup_fail(
+            "it has a later node list or key than the host of this command; use another host");
     return corosync_host_set_nodes(host, &sent->list);
 }
 
@@ -183,6 +188,20 @@ static bool may_leave(const struct host_request *, struct corosync_host *)
     return may;
 }
 
+static bool is_gone(const struct host_request *call, struct corosync_host *host)
+{
+    CLEANUP_PATHS struct paths mounts = {.count = 0};
+    const struct node_entry *node =
+        node_list_find_id(&host->conf.list, (uint32_t)json_number(call->request, "node"));
+    if (node == NULL)
+        return setup_fail("its node list lacks the absent host");
+    bool is = host_volumes_list(&mounts);
+    for (size_t i = 0; is && i < mounts.count; i++)
+        is = host_volume_check_gone(mounts.each[i], node);
+    json_add_number(call->answer, "volumes", mounts.count);
+    return is;
+}
+
 // Pacemaker would mount a volume again, and may unmount one when it stops.
 static bool leave(const struct host_request *call, struct corosync_host *host)
 {
@@ -207,8 +226,9 @@ bool host_request_run(const struct host_request *call)
         const char *what;
         bool (*run)(const struct host_request *call, struct corosync_host *host);
     } kinds[] = {
-        {"survey", survey}, {"check", check},         {"store", store}, {"reload", reload},
-        {"reach", reach},   {"may-leave", may_leave}, {"leave", leave}, {"retire", retire},
+        {"survey", survey}, {"check", check},   {"store", store},
+        {"reload", reload}, {"reach", reach},   {"may-leave", may_leave},
+        {"leave", leave},   {"retire", retire}, {"is-gone", is_gone},
     };
     const char *what = json_text(call->request, "what");
     CLEANUP_FREE struct corosync_host *host = memory_new(sizeof(*host));

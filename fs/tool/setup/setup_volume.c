@@ -273,6 +273,15 @@ static bool sees_heartbeats(const struct setup_volume *volume)
     return result == -ERROR_CLAIM_HELD;
 }
 
+static bool was_removed(const struct node_list *list, uint32_t node_id)
+{
+    for (unsigned i = 0; i < list->removed_count; i++) {
+        if (list->removed[i].id == node_id)
+            return true;
+    }
+    return false;
+}
+
 // An older heartbeat may be of a host that was removed, or of a cluster that had the volume before.
 bool setup_volume_has_other_user(const struct setup_volume *volume, const struct node_list *list,
                                  int64_t since_s, char name[FORMAT_NODE_NAME_BYTES])
@@ -289,7 +298,7 @@ bool setup_volume_has_other_user(const struct setup_volume *volume, const struct
     for (uint32_t i = 0; result == 0 && i < survey->slot_count; i++) {
         const struct heartbeat_content *user = &survey->slots[i].heartbeat;
         if (user->node_id != 0 && node_list_find_id(list, user->node_id) == NULL &&
-            user->wall_ns / 1000000000 > since_s) {
+            !was_removed(list, user->node_id) && user->wall_ns / 1000000000 > since_s) {
             text_copy(name, FORMAT_NODE_NAME_BYTES, user->node_name);
             return true;
         }

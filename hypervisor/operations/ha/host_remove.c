@@ -16,28 +16,32 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 
 // A VM that is allowed only there would stay off without a word.
-static bool check_rules(const struct cib *cib, const char *name, struct text *why)
+static bool check_rules(const struct cib *cib, const char *const *names, int count,
+                        struct text *why)
 {
     CLEANUP_HA_PLAN struct ha_plan plan;
+    uint64_t leaving = 0, staying = 0;
     ha_plan_init(&plan, cib);
-    int host = ha_plan_find_host(&plan, name);
-    for (size_t vm = 0; host != MODEL_NOWHERE && vm < plan.model.vm_count; vm++) {
+    for (int i = 0; i < count; i++) {
+        int host = ha_plan_find_host(&plan, names[i]);
+        leaving |= host != MODEL_NOWHERE ? model_host_bit(host) : 0;
+    }
+    for (int host = 0; host < plan.model.host_count; host++)
+        staying |= model_host_bit(host) & ~leaving;
+    for (size_t vm = 0; vm < plan.model.vm_count; vm++) {
         uint64_t allowed = ~plan.model.vms[vm].banned_hosts;
-        bool has_other = false;
-        for (int other = 0; other < plan.model.host_count; other++)
-            has_other = has_other || (other != host && (allowed & model_host_bit(other)) != 0);
-        if (has_other || (allowed & model_host_bit(host)) == 0)
-            continue;
-        text_fail(why, CODE_RULE, "%s may run only on %s; change that with `lunvm ha set --hosts`",
-                  plan.model.vms[vm].name, name);
-        return false;
+        if ((allowed & staying) == 0 && (allowed & leaving) != 0)
+            return failure(
+                why, CODE_RULE, "%s may run only on %s%s; change that with `lunvm ha set --hosts`",
+                plan.model.vms[vm].name, plan.model.hosts[__builtin_ctzll(allowed & leaving)].name,
+                __builtin_popcountll(allowed & leaving) > 1 ? " and others that leave" : "");
     }
     return true;
 }
 
 static bool leave_pacemaker(const struct cib *cib, const char *name, struct text *why)
 {
-    return check_rules(cib, name, why) &&
+    return check_rules(cib, &name, 1, why) &&
            command_run((const char *[]){"crm_node", "--force", "--remove", name, NULL}, NULL, NULL,
                        why) &&
            ha_update(NULL, NULL, why);
@@ -66,10 +70,11 @@ static bool forget(const char *name, bool *was_known, struct text *why)
            forget_cpu(name, was_known, why);
 }
 
-bool host_remove_check(const char *name, struct text *why)
+bool host_remove_check(const char *const *names, int count, struct text *why)
 {
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    return cib_read_if_running(&cib, why) && (cib.root == NULL || check_rules(&cib, name, why));
+    return cib_read_if_running(&cib, why) &&
+           (cib.root == NULL || check_rules(&cib, names, count, why));
 }
 
 bool host_remove_is_online(const char *name)

@@ -10,6 +10,6 @@ struct text;
 bool host_remove(const char *name, struct text *why);
 
 // The steps around `lunfs cluster remove`. A host that is unknown, or offline, is no failure.
-bool host_remove_check(const char *name, struct text *why);
+bool host_remove_check(const char *const *names, int count, struct text *why);
 bool host_remove_is_online(const char *name);
 bool host_remove_records(const char *name, struct text *why);

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/setup/cluster_options.h"
+#include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/operations/ha/host_remove.h"
 #include "hypervisor/operations/ha/maintenance.h"
 #include "hypervisor/tool/cluster/cluster_setup.h"
@@ -100,9 +101,14 @@ static int prepare_removal(const struct cli_call *call, struct cluster_setup *se
     CLEANUP_JSON struct json_object *result = NULL;
     TEXT(why, SETUP_WHY_BYTES);
     int status = run_lunfs(call, true, &result);
-    bool is_ready = status == TOOL_EXIT_OK;
-    for (int i = 0; is_ready && i < call->operand_count; i++)
-        is_ready = host_remove_check(call->operands[i], &why) || cluster_setup_fail(&why);
+    bool is_ready =
+        status == TOOL_EXIT_OK &&
+        (host_remove_check((const char *const *)call->operands, call->operand_count, &why) ||
+         cluster_setup_fail(&why));
+    // All are closed first, so that no VM moves to one that leaves too.
+    for (int i = 0; is_ready && !setup->is_dry_run && i < call->operand_count; i++)
+        is_ready = !host_remove_is_online(call->operands[i]) ||
+                   maintenance_set(call->operands[i], true, &why) || cluster_setup_fail(&why);
     for (int i = 0; is_ready && i < call->operand_count; i++)
         is_ready = empty_host(setup, call->operands[i], &why) || cluster_setup_fail(&why);
     return is_ready || status != TOOL_EXIT_OK ? status : TOOL_EXIT_FAILURE;
@@ -165,8 +171,12 @@ static int run(const struct cli_call *call)
     umask(022);
     unsetenv(COMMAND_EVENT_NESTED_VARIABLE); // each step records its own event
     int status = removes ? prepare_removal(call, &setup) : TOOL_EXIT_OK;
-    if (status == TOOL_EXIT_OK)
-        status = run_lunfs(call, removes && setup.is_dry_run, &result);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    status = run_lunfs(call, removes && setup.is_dry_run, &result);
+    if (status != TOOL_EXIT_OK && removes && !setup.is_dry_run)
+        tool_warn("each running host that you have named stays in maintenance mode, until you "
+                  "repeat this command or run `lunvm host maintenance leave`");
     if (status != TOOL_EXIT_OK)
         return status;
     for (unsigned i = 0; i < json_count(result, "actions"); i++)

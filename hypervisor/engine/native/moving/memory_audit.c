@@ -12,6 +12,7 @@
 #include "base/memory.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, SETTLING_EPOCHS = 3 };
+enum { SHARE = 10 }; // a host that swaps, or a slow link, gives it a tenth of its time
 
 // A guest's memory is a multiple of 2 MiB, so every slice is whole.
 struct sums_wire {
@@ -51,7 +52,7 @@ bool memory_audit_ask(struct memory_audit *audit, const struct remote_ram *ram,
         audit->bytes = memory_new((size_t)AUDIT_PAGES * PAGE);
     audit->first = audit->next;
     audit->next = (audit->first + AUDIT_PAGES) % (ram->length / PAGE);
-    audit->due_ms = clock_now_ms(CLOCK_MONOTONIC) + AUDIT_EVERY_MS;
+    audit->asked_ms = clock_now_ms(CLOCK_MONOTONIC);
     return read_sums(ram, audit->first, audit->bytes, &wire, to) &&
            section_put(to, "sums", &wire, sizeof(wire));
 }
@@ -65,6 +66,8 @@ bool memory_audit_take(struct memory_audit *audit, struct section_stream *to)
 {
     if (to->length != sizeof(audit->suspects))
         return section_stream_fail(to, "the standby's checksums are malformed");
+    uint64_t took_ms = clock_now_ms(CLOCK_MONOTONIC) - audit->asked_ms;
+    audit->due_ms = audit->asked_ms + MAX(AUDIT_EVERY_MS, SHARE * took_ms);
     memcpy(audit->suspects, to->bytes, sizeof(audit->suspects));
     audit->epochs_left = has_suspects(audit) ? SETTLING_EPOCHS : 0;
     return true;

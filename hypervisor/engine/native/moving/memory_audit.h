@@ -22,7 +22,7 @@ struct memory_audit {
     uint8_t suspects[AUDIT_PAGES / 8];
     uint8_t rewritten[AUDIT_PAGES / 8]; // the former suspects that this checkpoint has
     unsigned epochs_left;               // until the suspects are stale; 0: there are none
-    uint64_t due_ms;
+    uint64_t asked_ms, due_ms;
 };
 
 void memory_audit_deinit(struct memory_audit *audit);

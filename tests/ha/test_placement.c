@@ -150,6 +150,9 @@ static void test_restarts_overcommit_by_the_ratio(void **)
     model.restart_percent = layout_fullest_percent(&layout);
     layout_deinit(&layout);
     assert_true(admission_check(&model, 1, &why));
+    vms[0].reserved_bytes = vms[1].reserved_bytes = 501;
+    assert_false(admission_check(&model, 1, &why));
+    vms[0].reserved_bytes = vms[1].reserved_bytes = 0;
     model.overcommit_percent = 110;
     assert_false(admission_check(&model, 1, &why));
 }

@@ -52,7 +52,8 @@ static void read_hosts(struct model *model, const struct cib *cib)
                 .unusable = find_hindrance(cib, name),
                 .lacks_pacemaker = cib_is_true(cib_get(node, CIB_PARAMETERS, "maintenance")),
                 .capacity[MODEL_MEMORY] = resources_get_number(node, RESOURCE_POOL),
-                .other_bytes = resources_get_number(node, RESOURCE_OTHERS)};
+                .other_bytes = resources_get_number(node, RESOURCE_OTHERS),
+                .other_reserved_bytes = resources_get_number(node, RESOURCE_RESERVED)};
     }
 }
 
@@ -77,6 +78,7 @@ static void read_vm(struct ha_plan *plan, const struct cib *cib, size_t vm)
         .name = basename(directory_of(resource)),
         .host = home,
         .demand_bytes = resources_get_number(resource, RESOURCE_DEMAND),
+        .reserved_bytes = resources_get_number(resource, RESOURCE_RESERVED),
         .standby_bytes = resources_get_number(resource, RESOURCE_STANDBY_BYTES),
         .standby = ha_plan_find_host(plan, cib_get(resource, CIB_META, RESOURCE_STANDBY))};
     plan->each[vm] = (struct restart){.is_wanted = resources_is_managed(cib, resource)

@@ -139,7 +139,7 @@ static void record_own_vms(struct cib *cib, const struct facts *facts)
 {
     static struct vm vm;
     CLEANUP_PATHS struct paths folders = {.count = 0};
-    uint64_t others = record_standbys(cib, facts);
+    uint64_t others = record_standbys(cib, facts), reserved = others;
     local_vms_list(&folders);
     for (size_t i = 0; i < folders.count; i++) {
         TEXT(ignored, 1); // the memory of a VM that cannot be loaded is not counted
@@ -150,12 +150,15 @@ static void record_own_vms(struct cib *cib, const struct facts *facts)
         bool is_here = is_owned_here(&vm);
         if (is_here && resource != NULL)
             record_protected(cib, facts, &vm, resource);
-        if (is_here && (resource == NULL || !resources_wants_running(cib, resource)))
+        if (is_here && (resource == NULL || !resources_wants_running(cib, resource))) {
             others += vm_demand_bytes(&vm);
+            reserved += vm_reserved_bytes(&vm);
+        }
         vm_unload(&vm);
     }
     resources_set_number(cib, facts->node, RESOURCE_POOL, memory_pool_bytes());
     resources_set_number(cib, facts->node, RESOURCE_OTHERS, others);
+    resources_set_reserved(cib, facts->node, reserved);
 }
 
 static void record_other_vms(struct cib *cib, const struct facts *facts)

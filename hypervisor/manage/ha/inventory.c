@@ -306,15 +306,21 @@ void inventory_follow(struct inventory *inventory, const struct cib *cib)
 void inventory_publish(const struct inventory *inventory, struct cib *cib)
 {
     const struct model *model = &inventory->model;
-    uint64_t others[MODEL_HOSTS_MAX] = {0};
+    uint64_t others[MODEL_HOSTS_MAX] = {0}, reserved[MODEL_HOSTS_MAX] = {0};
     for (size_t i = 0; i < model->vm_count; i++) {
         const struct model_vm *vm = &model->vms[i];
-        if (inventory->resources[i] != NULL && vm->demand_bytes != 0)
+        if (inventory->resources[i] != NULL && vm->demand_bytes != 0) {
             resources_set_number(cib, inventory->resources[i], RESOURCE_DEMAND, vm->demand_bytes);
-        if (inventory->resources[i] == NULL && vm->host != MODEL_NOWHERE)
+            resources_set_reserved(cib, inventory->resources[i], vm->reserved_bytes);
+        }
+        if (inventory->resources[i] == NULL && vm->host != MODEL_NOWHERE) {
             others[vm->host] += vm->demand_bytes;
-        if (inventory->resources[i] == NULL && model_standby_of(vm) != MODEL_NOWHERE)
+            reserved[vm->host] += vm->reserved_bytes;
+        }
+        if (inventory->resources[i] == NULL && model_standby_of(vm) != MODEL_NOWHERE) {
             others[vm->standby] += vm->standby_bytes;
+            reserved[vm->standby] += vm->standby_bytes;
+        }
     }
     for (int i = 0; i < model->host_count; i++) {
         struct xml *node = cib_find_node(cib, model->hosts[i].name);
@@ -322,6 +328,7 @@ void inventory_publish(const struct inventory *inventory, struct cib *cib)
             continue;
         resources_set_number(cib, node, RESOURCE_POOL, model->hosts[i].capacity[MODEL_MEMORY]);
         resources_set_number(cib, node, RESOURCE_OTHERS, others[i]);
+        resources_set_reserved(cib, node, reserved[i]);
     }
 }
 

@@ -238,6 +238,7 @@ bool protection_add(struct protection *protection, const struct vm *vm, struct t
     cib_set(cib, protection->resource, CIB_META, RESOURCE_UUID,
             uuid.length > 0 ? uuid.bytes : NULL);
     resources_set_number(cib, protection->resource, RESOURCE_DEMAND, vm_demand_bytes(vm));
+    resources_set_reserved(cib, protection->resource, vm_reserved_bytes(vm));
     resources_attach_vm(cib, protection->resource, &volumes);
     resources_detach_vm(cib, protection->resource, &volumes);
     return true;

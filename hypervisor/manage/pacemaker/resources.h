@@ -22,6 +22,7 @@ struct paths;
 #define RESOURCE_CLOSED     "lunvm-closed"
 // Meta attributes of a VM: its demand in bytes; its ID; its SMBIOS UUID; see resources_set_off.
 #define RESOURCE_DEMAND     "lunvm-demand"
+#define RESOURCE_RESERVED   "lunvm-reserved" // and of a host: that of its other VMs
 #define RESOURCE_VM_ID      "lunvm-id"
 #define RESOURCE_UUID       "lunvm-uuid"
 #define RESOURCE_OFF        "lunvm-off"
@@ -62,6 +63,7 @@ void resources_remove_volume(struct cib *cib, const char *mount);
 // A number in an attribute of a host, or a meta attribute of a VM; 0 if there is none.
 void resources_set_number(struct cib *cib, struct xml *node_or_vm, const char *name,
                           uint64_t number);
+void resources_set_reserved(struct cib *cib, struct xml *node_or_vm, uint64_t bytes);
 uint64_t resources_get_number(const struct xml *node_or_vm, const char *name);
 int resources_get_tolerance(const struct cib *cib);
 // As `overcommit_percent` of struct model.

@@ -96,6 +96,12 @@ void resources_set_number(struct cib *cib, struct xml *node_or_vm, const char *n
     cib_set(cib, node_or_vm, kind_for(node_or_vm), name, value.bytes);
 }
 
+void resources_set_reserved(struct cib *cib, struct xml *node_or_vm, uint64_t bytes)
+{
+    if (bytes != resources_get_number(node_or_vm, RESOURCE_RESERVED))
+        resources_set_number(cib, node_or_vm, RESOURCE_RESERVED, bytes);
+}
+
 uint64_t resources_get_number(const struct xml *node_or_vm, const char *name)
 {
     const char *value = cib_get(node_or_vm, kind_for(node_or_vm), name);

@@ -74,6 +74,7 @@ void layout_init(struct layout *layout, const struct model *model)
     for (int host = 0; host < model->host_count; host++) {
         layout->hosts[host].load[MODEL_CPU] = model->hosts[host].other_cpu;
         layout->hosts[host].demand_bytes = model->hosts[host].other_bytes;
+        layout->hosts[host].reserved_bytes = model->hosts[host].other_reserved_bytes;
     }
     for (size_t vm = 0; vm < count; vm++) {
         layout->host_of[vm] = MODEL_NOWHERE;
@@ -264,10 +265,13 @@ static bool is_equipped(const struct layout *layout, size_t vm, int host, struct
 bool layout_can_restart(const struct layout *layout, size_t vm, int host, struct text *why)
 {
     const struct model_vm *entry = &layout->model->vms[vm];
-    return layout_keeps_rules(layout, vm, host, why) && is_equipped(layout, vm, host, why) &&
-           (host == model_standby_of(entry) ||
-            has_room(&layout->model->hosts[host], layout_restart_bytes(layout, host),
-                     layout->hosts[host].demand_bytes, entry->demand_bytes, why));
+    const struct model_host *target = &layout->model->hosts[host];
+    if (!layout_keeps_rules(layout, vm, host, why) || !is_equipped(layout, vm, host, why))
+        return false;
+    return host == model_standby_of(entry) ||
+           (has_room(target, layout_restart_bytes(layout, host), layout->hosts[host].demand_bytes,
+                     entry->demand_bytes, why) &&
+            fits(layout, host, entry->reserved_bytes, 0, why));
 }
 
 bool layout_admits(const struct layout *layout, size_t vm, int host, struct text *why)

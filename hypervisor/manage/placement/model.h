@@ -24,6 +24,7 @@ struct model_host {
     uint64_t capacity[MODEL_RESOURCES]; // of memory: its pool for VMs
     uint64_t other_cpu;                 // what is not a VM of the model
     uint64_t other_bytes;               // ... and the demand of VMs that are not
+    uint64_t other_reserved_bytes;      // ... and their reservations
 };
 
 struct model_vm {

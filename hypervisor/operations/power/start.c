@@ -116,7 +116,11 @@ bool start_check_again(const struct vm *vm, const struct vm *then, struct text *
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     if (!protection_open(&protection, vm, why))
         return failure_or(why, CODE_HA);
-    if (protection.resource == NULL && !resources_are_enabled(&protection.cib))
+    uint64_t percent;
+    if (!overcommit_recall(&percent, why))
+        return false;
+    if (protection.resource == NULL && !resources_are_enabled(&protection.cib) &&
+        percent == OVERCOMMIT_AUTO)
         return true;
     CLEANUP_INVENTORY struct inventory *inventory =
         inventory_read(&protection.cib, &(struct inventory_wish){.directory = vm->directory}, why);

@@ -143,6 +143,16 @@ static bool quit_standby(const char *name, struct text *why)
 }
 
 // Whether it listens in the end is for the caller to find out.
+static bool forget_token(const char *id, struct text *why)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, HOST_STEP_TOKENS "/%s", id);
+    if (strchr(id, '/') != NULL || unlink(path.bytes) == 0 || errno == ENOENT)
+        return true;
+    text_fail(why, code_of_errno(errno), "%s: %s", path.bytes, strerror(errno));
+    return false;
+}
+
 static bool use_overcommit(const char *, struct text *why)
 {
     return overcommit_refresh(&(uint64_t){0}, why);
@@ -170,10 +180,10 @@ static const struct step {
     const char *name;
     bool (*run)(const char *argument, struct text *why);
 } steps[] = {
-    {"ready", do_nothing},       {"close", close_host},         {"shutdown", shut_down},
-    {"unmount", unmount_volume}, {"mount", mount_volume},       {"resume", starter_start_host},
-    {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance}, {"ft-quit", quit_standby},
-    {"network", use_network},    {"overcommit", use_overcommit}};
+    {"ready", do_nothing},       {"close", close_host},          {"shutdown", shut_down},
+    {"unmount", unmount_volume}, {"mount", mount_volume},        {"resume", starter_start_host},
+    {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance},  {"ft-quit", quit_standby},
+    {"network", use_network},    {"overcommit", use_overcommit}, {"revoke", forget_token}};
 
 // NULL if there is no such step.
 static struct json_object *take_step(const char *name, const char *argument)

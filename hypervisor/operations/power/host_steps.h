@@ -8,12 +8,17 @@
 //   ft-on F, ft-off F   local_tolerance_mark for the folder F of /run/lunvm
 //   ft-quit F           ends the standby in that folder, if there is one
 //   network             network_refresh, and waits until its service listens there
+//   overcommit          overcommit_refresh
+//   revoke ID           forgets its copy of that API token
 #pragma once
 
 #include <stdbool.h>
 
 struct json_object;
 struct text;
+
+// Where lunvm-web keeps the tokens that it has seen, for the time when the store is out of reach.
+#define HOST_STEP_TOKENS "/run/lunvm-web/tokens"
 
 // The result of another host's request (host_request.h), or NULL if that names no step.
 struct json_object *host_step_answer(struct json_object *request);

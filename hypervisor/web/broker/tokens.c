@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/store/record.h"
 #include "hypervisor/store/store.h"
@@ -196,6 +197,22 @@ static void note_revocation(const char *id)
                          .kind = "web.token", .message = sentence.bytes, .level = EVENT_WARNING});
 }
 
+// A host that cannot read the store would still accept its copy.
+static void tell_hosts(const char *id)
+{
+    static struct nodes nodes;
+    TEXT(why, STORE_WHY_BYTES);
+    TEXT(sentence, EVENT_MESSAGE_BYTES);
+    forget_copy(id);
+    if (nodes_read_if_running(&nodes, &why) &&
+        (nodes.count == 0 || host_step_run_everywhere("revoke", id, &why)))
+        return;
+    text_add(&sentence, "A host may accept the revoked token %s while it lacks the volume: %s", id,
+             why.bytes);
+    event_post(NULL, &(struct event_post){
+                         .kind = "web.token", .message = sentence.bytes, .level = EVENT_WARNING});
+}
+
 int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
                  struct text *why)
 {
@@ -217,7 +234,8 @@ int token_revoke(const char *id, const struct caller *caller, struct json_object
     note_revocation(id);
     if (!record_remove(&record, why))
         return status_of(why);
-    forget_copy(id);
+    record_close(&record);
+    tell_hosts(id);
     *token = describe(&found);
     return 0;
 }

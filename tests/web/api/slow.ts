@@ -57,6 +57,10 @@ await testCase("with a stalled LUN the status says so, sessions and metrics work
     const token = Client.withToken("n3", await on("n1", "lunvm-web", "token", "create", "stall", "--role", "administrator"));
     const stream = await EventStream.open(token);
     const session = await Client.login("n3", "admin");
+    const secret = await on("n1", "lunvm-web", "token", "create", "leaked", "--role", "viewer");
+    const leaked = Client.withToken("n3", secret);
+    await leaked.get("/session");
+    await on("n1", "lunvm-web", "token", "revoke", secret.split("_")[1] ?? "");
     await shell("web_lun_stall n3");
     try {
         await stream.next("status", (status) => status.volumes[0].state === "stalled");
@@ -65,6 +69,7 @@ await testCase("with a stalled LUN the status says so, sessions and metrics work
         await session.refuses(503, /cannot use/, "POST", "/vms/spare/start");
         await session.refuses(503, /cannot use/, "GET", withPath("/files", mount));
         assert.equal((await token.get("/session")).role, "viewer");
+        await leaked.refuses(503, /cannot check the token/, "GET", "/session");
         await token.refuses(503, /cannot check the token/, "POST", "/vms/spare/start");
         assert.match((await token.expect(200, "GET", "^/metrics")).bytes.toString(), /^lunfs_/m);
         assert.ok(Date.now() - begin < 25_000, "a request has waited for the LUN");

@@ -87,20 +87,26 @@ static uint64_t shutdown_age_ms(void)
     return left_ms != 0 ? clock_now_ms(CLOCK_MONOTONIC) - left_ms : 0;
 }
 
-// A --timeout alone has always been the limit for everything.
-static int parse_extension(const struct cli_call *call, uint64_t timeout_ms, uint64_t *extension_ms)
+// A --timeout alone has always been the limit for everything. What runs before Pacemaker's stop
+// gets half of that, and what runs after it gets the rest, but always a tenth of --timeout.
+static int parse_limits(const struct cli_call *call, uint64_t *timeout_ms, uint64_t *extension_ms)
 {
+    enum { LEAST_PART = 10 };
     static const struct value_rule rule = {
         .name = "--max-time", .example = "25min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
     const char *given = cli_value(call, "max-time");
-    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : HOST_SHUTDOWN_MS_MAX;
+    uint64_t most_ms = cli_has(call, "timeout") ? *timeout_ms : HOST_SHUTDOWN_MS_MAX;
     TEXT(why, VALUE_WHY_BYTES);
     if (given != NULL && cli_has(call, "all-hosts"))
         return tool_refuse("--max-time cannot be used with --all-hosts");
     if (given != NULL && !value_parse_duration(given, &rule, &most_ms, &why))
         return tool_refuse("%s", why.bytes);
+    most_ms = MAX(most_ms, *timeout_ms);
+    if (cli_has(call, "before-pacemaker"))
+        most_ms /= 2;
     most_ms -= MIN(shutdown_age_ms(), most_ms);
-    *extension_ms = most_ms > timeout_ms ? most_ms - timeout_ms : 0;
+    *timeout_ms = MAX(MIN(*timeout_ms, most_ms), *timeout_ms / LEAST_PART);
+    *extension_ms = most_ms > *timeout_ms ? most_ms - *timeout_ms : 0;
     return CLI_CONTINUE;
 }
 
@@ -110,7 +116,7 @@ static int run_host_shutdown(const struct cli_call *call)
     uint64_t timeout_ms, extension_ms = 0;
     int status = parse(call, &options, &timeout_ms);
     if (status == CLI_CONTINUE)
-        status = parse_extension(call, timeout_ms, &extension_ms);
+        status = parse_limits(call, &timeout_ms, &extension_ms);
     if (status != CLI_CONTINUE)
         return status;
     if (cli_has(call, "all-hosts"))

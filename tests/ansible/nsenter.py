@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ansible's connection to a host of the tests, whose ansible_host is the ID of one of its processes, or a file with that."""
+"""Ansible's connection to a host of the tests. ansible_host is the ID of one of its processes, or a file with it."""
 from __future__ import annotations
 
 import shlex

@@ -96,9 +96,14 @@
         argv: [lunvm, host, maintenance, leave, "{{ _lunvm_self.name }}"]
       register: _lunvm_left
       changed_when: true
-      failed_when: _lunvm_left.rc != 0 or _lunvm_left.stderr != ''
 
     - name: Record that this host is done
       ansible.builtin.file:
         path: "{{ _lunvm_mark }}"
         state: absent
+
+    - name: Check that nothing is left to do
+      ansible.builtin.assert:
+        that: _lunvm_left.stderr | default('') == ''
+        fail_msg: "{{ _lunvm_left.stderr | default('') }}"
+        quiet: true

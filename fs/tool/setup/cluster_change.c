@@ -208,6 +208,16 @@ static void drop_host(struct cluster_change *change, uint32_t node_id)
     }
 }
 
+static bool check_quorum(const struct cluster_change *change)
+{
+    return corosync_host_votes().is_quorate ||
+           setup_fail(
+               "the cluster has no quorum, so the absent hosts may be running without this "
+               "one. Start them. If they stay off, 'corosync-quorumtool -e %zu' gives quorum "
+               "to one 'lunfs cluster remove' of them all",
+               json_length(change->present));
+}
+
 static bool has_other_key(const struct cluster_change *change)
 {
     CLEANUP_JSON struct json_object *own = json_object_new_object();
@@ -231,6 +241,7 @@ static bool take_back(struct cluster_change *change, const char *cause)
                  name_of(change, gone), name_of(change, gone));
         drop_host(change, gone);
     }
+    bool can_replace = check_quorum(change);
     *list = change->corosync->conf.list;
     list->change += 2;
     bool is_undone =
@@ -240,7 +251,7 @@ static bool take_back(struct cluster_change *change, const char *cause)
                       is_undone ? "This step was undone; correct the cause and repeat the command"
                                 : "The hosts' keys may differ now: repeat this command before "
                                   "you restart a host",
-                      lost.bytes);
+                      can_replace ? lost.bytes : "");
 }
 
 static bool install(struct cluster_change *change, const struct corosync_host *wanted)
@@ -251,7 +262,7 @@ static bool install(struct cluster_change *change, const struct corosync_host *w
     if (!store(change, wanted, &why))
         return take_back(change, why.bytes);
     if (!survey(change))
-        return false;
+        return setup_fail("all hosts have stored this step; repeat the command when they run");
     uint32_t differing = find_differing(change, wanted);
     return differing == 0 ||
            setup_fail("corosync on %s has refused " COROSYNC_CONF_PATH "; 'journalctl -t corosync' "
@@ -431,10 +442,11 @@ static bool check_origin(const struct corosync_conf *conf)
     if (conf->origin == COROSYNC_NONE)
         return setup_fail("this host is not in a cluster; run the command on one that is");
     return conf->origin == COROSYNC_OURS ||
-           setup_fail("lunfs did not create the corosync cluster '%s' and does not change it. Use "
-                      "that cluster's tools, such as 'pvecm add' or 'pcs cluster node add'; a new "
-                      "host then runs 'lunfs cluster join'",
-                      conf->cluster_name);
+           setup_fail(
+               "lunfs did not create the corosync cluster '%s' and does not change it. Use "
+               "that cluster's tools, such as 'pvecm add' or 'pcs cluster node add'; a new "
+               "host then runs 'lunfs cluster join', and 'lunvm host remove' forgets an old one",
+               conf->cluster_name);
 }
 
 static bool connect_and_lock(struct cluster_change *change)
@@ -466,14 +478,10 @@ static bool find_present(struct cluster_change *change, const struct paths *excu
             text_add(&absent, "%s%s", absent.length > 0 ? ", " : "", node->name);
     }
     if (absent.length > 0)
-        return setup_fail("corosync is not running on %s, which would miss the change. Start each "
-                          "host, or take it out with 'lunfs cluster remove'",
-                          absent.bytes);
-    return running != NULL &&
-           (corosync_host_votes().is_quorate ||
-            setup_fail("the cluster has no quorum, so the absent hosts may be running without this "
-                       "one. If they are off, 'corosync-quorumtool -e %zu' gives it quorum",
-                       json_length(change->present)));
+        setup_fail("corosync is not running on %s, which would miss the change. Start each host, "
+                   "or take it out with 'lunfs cluster remove'",
+                   absent.bytes);
+    return running != NULL && check_quorum(change) && absent.length == 0;
 }
 
 static bool await_services(struct cluster_change *change)

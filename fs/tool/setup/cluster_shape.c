@@ -123,7 +123,8 @@ static bool add(struct shape *shape, const struct node_entry *node)
     TEXT(why, 512);
     if (known != NULL && !node_entry_equals(known, node))
         return setup_fail("host %s is already in the cluster with other addresses (the first is "
-                          "%s); 'lunfs cluster set-address' or 'replace' changes them",
+                          "%s); 'lunfs cluster set-address' changes them while it runs, and 'lunfs "
+                          "cluster replace' otherwise",
                           known->name, known->addresses[0]);
     if (known == NULL && !node_list_add(&shape->list, node, &why))
         return setup_fail("%s", why.bytes);

@@ -55,7 +55,9 @@ static bool add_address(struct node_entry *node, const char *address, struct tex
         text_add(why, "host %s has more than %d addresses", node->name, NODE_LINKS_MAX);
         return false;
     }
-    if (inet_pton(family, address, &binary) != 1 || IN6_IS_ADDR_UNSPECIFIED(&binary)) {
+    if (inet_pton(family, address, &binary) != 1 || IN6_IS_ADDR_UNSPECIFIED(&binary) ||
+        (family == AF_INET6 ? IN6_IS_ADDR_MULTICAST(&binary)
+                            : IN_MULTICAST(ntohl(binary.s6_addr32[0])))) {
         text_add(why, "invalid IP address '%s' for host %s (example: %s=10.0.0.1)", address,
                  node->name, node->name);
         return false;

@@ -40,9 +40,13 @@ static void add_numbered(struct node_list *list, bool fits)
 static void test_hosts_that_are_refused(void **state)
 {
     static const char *const strings[] = {
-        "=10.0.0.2,fd00::2",     "h 2=10.0.0.2,fd00::2", "h2\n}=10.0.0.2,fd00::2", "h2=",
-        "h2=10.0.0.256,fd00::2", "h2=0.0.0.0,fd00::2",   "h1=10.0.0.2,fd00::2",    "h2=10.0.0.2",
-        "h2=10.0.0.2,fd00:0::1", "h2=fd00::2,10.0.0.2",  "h2=127.0.1.1,fd00::2",
+        "=10.0.0.2,fd00::2",      "h 2=10.0.0.2,fd00::2",
+        "h2\n}=10.0.0.2,fd00::2", "h2=",
+        "h2=10.0.0.256,fd00::2",  "h2=0.0.0.0,fd00::2",
+        "h1=10.0.0.2,fd00::2",    "h2=10.0.0.2",
+        "h2=10.0.0.2,fd00:0::1",  "h2=fd00::2,10.0.0.2",
+        "h2=127.0.1.1,fd00::2",   "h2=224.0.0.1,fd00::2",
+        "h2=10.0.0.2,ff02::1",
     };
     struct node_list list = {0};
     (void)state;
@@ -90,7 +94,8 @@ static void test_a_change_keeps_edits_and_never_reuses_an_id(void **)
     char text[4096] = "# Written by lunfs cluster.\nnodelist {\n# rack 4\n"
                       "node {\nname: h1\nnodeid: 1\nquorum_votes: 1\nring0_addr: 10.0.0.1\n}\n"
                       "node {\nname: h2\nnodeid: 7\nring0_addr: 10.0.0.2\n}\n}\n"
-                      "quorum {\ndevice {\nmodel: net\n}\n}\nsystem {\nsched_rr: no\n}\n";
+                      "quorum {\ndevice {\nmodel: net\n}\n}\nsystem {\nsched_rr: no\n}\n"
+                      "totem {\nmiss_count_const: 7\ntoken: 5000\n}\n";
     struct corosync_conf conf;
     corosync_conf_parse(text, &conf);
     uint32_t settings = conf.shared_settings;
@@ -105,6 +110,7 @@ static void test_a_change_keeps_edits_and_never_reuses_an_id(void **)
     assert_int_equal(conf.shared_settings, settings);
     assert_true(strstr(text, "# rack 4") && strstr(text, "quorum_votes: 1") &&
                 strstr(text, "sched_rr"));
+    assert_non_null(strstr(text, "totem {\ntoken: 5000\n    miss_count_const: 1\n}\n"));
     assert_null(strstr(text, "two_node"));
 }
 

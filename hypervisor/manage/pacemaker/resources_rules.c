@@ -130,7 +130,10 @@ void resources_set_preferred(struct cib *cib, struct xml *vm, const struct paths
 void resources_get_preferred(const struct xml *vm, struct paths *hosts)
 {
     const char *value = cib_get(vm, CIB_META, RESOURCE_PREFERS);
-    CLEANUP_FREE char *names = value != NULL ? strdup(value) : NULL;
+    char names[MODEL_HOSTS_MAX * (HOST_NAME_MAX + 1)];
+    if (value == NULL)
+        return;
+    text_copy(names, sizeof(names), value);
     for (char *rest = names, *name; (name = strsep(&rest, " ")) != NULL;)
         paths_add(hosts, name);
 }

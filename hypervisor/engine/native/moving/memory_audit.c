@@ -106,7 +106,7 @@ const uint8_t *memory_audit_take_stale(struct memory_audit *audit, unsigned *ind
 
 bool memory_audit_answer(struct section_stream *from, const struct remote_ram *ram)
 {
-    struct sums_wire theirs, ours;
+    struct sums_wire theirs, ours = {0};
     uint8_t differing[AUDIT_PAGES / 8] = {0};
     memcpy(&theirs, from->bytes, sizeof(theirs));
     if (from->length != sizeof(theirs) || le64_get(theirs.first) > ram->length / PAGE - AUDIT_PAGES)

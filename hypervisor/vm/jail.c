@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sched.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -16,6 +18,7 @@
 #include "hypervisor/vm/vm.h"
 
 enum { NAMESPACES = CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWUTS };
+enum { OCTAL_DIGITS = 3, OCTAL_BITS = 3 };
 
 // The C library does not know of the new process, so these functions make only system calls. They
 // return false with errno.
@@ -64,7 +67,55 @@ static bool add_usr(const char *usr)
            mount(NULL, "usr", NULL, read_only, NULL) == 0;
 }
 
-// The old root is detached, so that the program keeps no volume mounted.
+// The next mount point of /proc/self/mounts, which has octal escapes. False at its end, with errno
+// 0.
+static bool read_mount_point(int table, char path[PATH_MAX])
+{
+    unsigned field = 0, digits = 0;
+    size_t length = 0;
+    errno = 0;
+    for (char byte; read(table, &byte, 1) == 1;) {
+        if (byte == '\n') {
+            path[length] = '\0';
+            return true;
+        }
+        if (byte == ' ') {
+            field++;
+        } else if (digits > 0) {
+            path[length - 1] = (char)(path[length - 1] << OCTAL_BITS | (byte - '0'));
+            digits--;
+        } else if (field == 1 && length < PATH_MAX - 1) {
+            digits = byte == '\\' ? OCTAL_DIGITS : 0;
+            path[length++] = byte == '\\' ? '\0' : byte;
+        }
+    }
+    return false;
+}
+
+// Before Linux 7.0, pivot_root refuses an initramfs, which has no parent. So the jail covers it,
+// and what is mounted on it is detached. A mount that is not found has gone with its parent.
+static bool cover_initramfs(void)
+{
+    char path[PATH_MAX];
+    int table = open("/proc/self/mounts", O_RDONLY | O_CLOEXEC);
+    if (table < 0)
+        return false;
+    bool is_covered = mount(".", "/", NULL, MS_MOVE, NULL) == 0;
+    while (is_covered && read_mount_point(table, path))
+        is_covered = strcmp(path, "/") == 0 || umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 ||
+                     errno == ENOENT || errno == EINVAL;
+    is_covered = is_covered && errno == 0;
+    return close(table) == 0 && is_covered && chroot(".") == 0;
+}
+
+// The program must keep no volume mounted.
+static bool leave_old_root(void)
+{
+    if (syscall(SYS_pivot_root, ".", ".") == 0)
+        return umount2(".", MNT_DETACH) == 0;
+    return errno == EINVAL && cover_initramfs();
+}
+
 static bool enter_empty_root(const struct jail *jail)
 {
     umask(022);
@@ -73,9 +124,7 @@ static bool enter_empty_root(const struct jail *jail)
            mount("jail", VM_RUN, "tmpfs", MS_NOSUID | MS_NOEXEC,
                  "size=4m,nr_inodes=512,mode=755") == 0 &&
            chdir(VM_RUN) == 0 && (jail->usr == NULL || add_usr(jail->usr)) &&
-           (jail->furnish == NULL || jail->furnish(jail)) &&
-           syscall(SYS_pivot_root, ".", ".") == 0 && umount2(".", MNT_DETACH) == 0 &&
-           chdir("/") == 0;
+           (jail->furnish == NULL || jail->furnish(jail)) && leave_old_root() && chdir("/") == 0;
 }
 
 // A change of the user clears the parent's death signal, so that comes last.

@@ -18,6 +18,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/use_index.h"
 #include "hypervisor/vm/catalog/vm_search.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/record/disk_owner.h"
 #include "hypervisor/vm/record/earlier_layout.h"
@@ -412,11 +413,12 @@ static bool is_no_parent(void *why, const struct vm_use *use)
     CLEANUP_FREE char *real = realpath(use->file, NULL);
     const struct vm_uses_query query = {.path = real, .volumes = &volume, .counts = is_parent};
     struct checking checking = {.query = &query, .why = why};
-    TEXT(ignored, 1); // a doubt does not keep the VM down
+    TEXT(doubt, PATH_MAX);
     if (use->is_pending || real == NULL || use->kind != VM_USE_DISK || !is_image(real))
         return true;
     mount_type_find_volume(real, &volume);
-    vm_uses_find(&query, refuse, &checking, &ignored);
+    if (!vm_uses_find(&query, refuse, &checking, &doubt) && !checking.is_used)
+        vm_log("cannot tell whether another disk builds on %s: %s", real, doubt.bytes);
     return !checking.is_used;
 }
 

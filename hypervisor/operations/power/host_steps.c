@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cli/value.h"
@@ -26,6 +27,8 @@
 #include "hypervisor/operations/power/host_guests.h"
 #include "hypervisor/operations/subcommand.h"
 #include "hypervisor/vm/log/vm_log.h"
+
+#define REVOKED VM_RUN "/.revoked-" // then a token's ID
 
 enum { LEAVE_MS = 120000, LOOK_EVERY_US = 100000, STEP_MS = 90000000, WHY_BYTES = 2 * PATH_MAX };
 
@@ -143,14 +146,29 @@ static bool quit_standby(const char *name, struct text *why)
 }
 
 // Whether it listens in the end is for the caller to find out.
-static bool forget_token(const char *id, struct text *why)
+static bool fail_at(const char *path, struct text *why)
+{
+    return failure(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
+}
+
+// Like the copies of tokens, the marks last until a reboot.
+static bool mark_revoked(const char *id, struct text *why)
 {
     TEXT(path, PATH_MAX);
-    text_add(&path, HOST_STEP_TOKENS "/%s", id);
-    if (strchr(id, '/') != NULL || unlink(path.bytes) == 0 || errno == ENOENT)
-        return true;
-    text_fail(why, code_of_errno(errno), "%s: %s", path.bytes, strerror(errno));
-    return false;
+    text_add(&path, REVOKED "%s", basename(id));
+    if (mkdir(VM_RUN, S_IRWXU) != 0 && errno != EEXIST)
+        return fail_at(VM_RUN, why);
+    return mknod(path.bytes, S_IFREG | S_IRUSR, 0) == 0 || errno == EEXIST ||
+           fail_at(path.bytes, why);
+}
+
+static bool check_not_revoked(const char *id, struct text *why)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, REVOKED "%s", basename(id));
+    if (access(path.bytes, F_OK) == 0)
+        return failure(why, CODE_PERMISSION, "the token is revoked");
+    return errno == ENOENT || fail_at(path.bytes, why);
 }
 
 static bool use_overcommit(const char *, struct text *why)
@@ -183,7 +201,8 @@ static const struct step {
     {"ready", do_nothing},       {"close", close_host},          {"shutdown", shut_down},
     {"unmount", unmount_volume}, {"mount", mount_volume},        {"resume", starter_start_host},
     {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance},  {"ft-quit", quit_standby},
-    {"network", use_network},    {"overcommit", use_overcommit}, {"revoke", forget_token}};
+    {"network", use_network},    {"overcommit", use_overcommit}, {"revoke", mark_revoked},
+    {"vouch", check_not_revoked}};
 
 // NULL if there is no such step.
 static struct json_object *take_step(const char *name, const char *argument)
@@ -245,7 +264,7 @@ bool host_step_run_everywhere(const char *step, const char *argument, struct tex
     if (!nodes_read(&nodes, why))
         return false;
     members_read(&members);
-    if (!members.is_quorate && strcmp(step, "ready") == 0) {
+    if (!members.is_quorate && (strcmp(step, "ready") == 0 || strcmp(step, "vouch") == 0)) {
         text_fail(why, CODE_NO_CLUSTER,
                   "this host has no quorum, and cannot reach the others; see `lunfs nodes`");
         return false;

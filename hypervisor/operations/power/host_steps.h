@@ -9,16 +9,14 @@
 //   ft-quit F           ends the standby in that folder, if there is one
 //   network             network_refresh, and waits until its service listens there
 //   overcommit          overcommit_refresh
-//   revoke ID           forgets its copy of that API token
+//   revoke ID           marks that API token as revoked
+//   vouch ID            fails if it has that mark; of all hosts, only with quorum
 #pragma once
 
 #include <stdbool.h>
 
 struct json_object;
 struct text;
-
-// Where lunvm-web keeps the tokens that it has seen, for the time when the store is out of reach.
-#define HOST_STEP_TOKENS "/run/lunvm-web/tokens"
 
 // The result of another host's request (host_request.h), or NULL if that names no step.
 struct json_object *host_step_answer(struct json_object *request);

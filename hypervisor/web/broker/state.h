@@ -9,7 +9,6 @@
 #include <stdint.h>
 
 #include "hypervisor/manage/records/local_tasks.h"
-#include "hypervisor/operations/power/host_steps.h"
 
 struct json_object;
 struct paths;
@@ -23,7 +22,7 @@ struct text;
 #define STATE_SCREENS   STATE_RUN "/screens"
 #define STATE_INVENTORY STATE_RUN "/inventory"
 #define STATE_LIB       "/var/lib/lunvm-web"
-#define STATE_TOKENS    HOST_STEP_TOKENS // until a reboot, during which one may be revoked
+#define STATE_TOKENS    STATE_RUN "/tokens" // until a reboot, during which one may be revoked
 
 // In hexadecimal digits.
 enum { ID_LENGTH = 16, SECRET_LENGTH = 64, DIGEST_LENGTH = 64 };

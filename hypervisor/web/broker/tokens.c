@@ -11,6 +11,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/operations/power/host_steps.h"
 #include "hypervisor/store/record.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/web/api/limits.h"
@@ -18,7 +19,7 @@
 
 #define PREFIX "lunvm_" // then the ID, "_" and the secret
 
-enum { ROLE_BYTES = 32, LOOKUP_MS = 2000, DAY_MS = 24 * 3600 * 1000 };
+enum { ROLE_BYTES = 32, LOOKUP_MS = 2000, ASK_MS = 4000, DAY_MS = 24 * 3600 * 1000 };
 
 struct token {
     struct json_object *stored;
@@ -197,7 +198,7 @@ static void note_revocation(const char *id)
                          .kind = "web.token", .message = sentence.bytes, .level = EVENT_WARNING});
 }
 
-// A host that cannot read the store would still accept its copy.
+// A host that cannot read the store asks all others before it accepts its copy (rule 103).
 static void tell_hosts(const char *id)
 {
     static struct nodes nodes;
@@ -207,7 +208,7 @@ static void tell_hosts(const char *id)
     if (nodes_read_if_running(&nodes, &why) &&
         (nodes.count == 0 || host_step_run_everywhere("revoke", id, &why)))
         return;
-    text_add(&sentence, "A host may accept the revoked token %s while it lacks the volume: %s", id,
+    text_add(&sentence, "Not every host has learned that the token %s is revoked: %s", id,
              why.bytes);
     event_post(NULL, &(struct event_post){
                          .kind = "web.token", .message = sentence.bytes, .level = EVENT_WARNING});
@@ -272,6 +273,28 @@ static struct json_object *look_up(const void *id)
     return record.value != NULL ? json_object_get(record.value) : json_object_new_object();
 }
 
+static bool is_in_cluster(void)
+{
+    static struct nodes nodes;
+    TEXT(ignored, 1); // a corosync that does not answer still runs
+    return !nodes_read_if_running(&nodes, &ignored) || nodes.count > 0;
+}
+
+static struct json_object *ask_hosts(const void *id)
+{
+    TEXT(ignored, 1); // the caller is told that the answer is unknown
+    return host_step_run_everywhere("vouch", id, &ignored) ? json_object_new_object() : NULL;
+}
+
+// This host may have missed the token's revocation. Its corosync may have stopped since the copy.
+static bool may_use_copy(struct json_object *copy, const char *id)
+{
+    if (!json_flag(copy, "is_of_cluster") && !is_in_cluster())
+        return true;
+    CLEANUP_JSON struct json_object *consent = background_run(ask_hosts, id, ASK_MS);
+    return consent != NULL;
+}
+
 bool token_find(struct caller *caller)
 {
     char id[ID_LENGTH + 1], digest[DIGEST_LENGTH + 1];
@@ -294,8 +317,12 @@ bool token_find(struct caller *caller)
     if (!state_secrets_equal(token.digest, digest) ||
         (token.expires_ms.value != 0 && token.expires_ms.value <= (uint64_t)state_time_ms()))
         return false;
-    if (copy == NULL)
+    if (stored == NULL && !may_use_copy(copy, id))
+        return false;
+    if (copy == NULL) {
+        json_add_flag(stored, "is_of_cluster", is_in_cluster());
         state_write_json(copies, id, stored);
+    }
     text_copy(caller->user, sizeof(caller->user), token.user);
     text_copy(caller->id, sizeof(caller->id), token.user_id);
     caller->role = caller->is_degraded ? ROLE_VIEWER : role_parse(token.role);

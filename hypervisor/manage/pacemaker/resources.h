@@ -47,6 +47,7 @@ bool resources_are_enabled(const struct cib *cib);
 bool resources_are_planned(const struct cib *cib);
 // False if `ha enable` of release 0.4.0 or older was the last: the store may have other rules.
 bool resources_are_derived(const struct cib *cib);
+// Also sets the tuning properties that have no value yet.
 void resources_set_derived(struct cib *cib, uint64_t tolerance);
 // Sets the cluster's properties, the fence device and a clone for each volume, and converts that
 // earlier configuration. Can be repeated.

@@ -30,6 +30,9 @@ static const struct pair default_options[] = {
     {"concurrent-fencing", "true"}, {"stonith-max-attempts", "INFINITY"}, {"migration-limit", "2"},
     {"load-threshold", "1000%"},    // by default, a busy host restarts only one VM at a time
     {"cluster-ipc-limit", "10000"}, // a daemon that is more events behind is disconnected
+    // Every host records each result, and serves no client while results are queued. By default a
+    // host runs two actions for each core, and such a queue gets the daemons of all hosts killed.
+    {"batch-limit", "8"},
 };
 
 // The time-out outlasts the network-grace of two nodes. A longer lease needs several attempts.
@@ -152,6 +155,10 @@ void resources_set_derived(struct cib *cib, uint64_t tolerance)
 {
     TEXT(value, NUMBER_BYTES);
     text_add(&value, "%" PRIu64, tolerance);
+    for (size_t i = 0; i < COUNT(default_options); i++) {
+        if (cib_get_option(cib, default_options[i].name) == NULL)
+            cib_set_option(cib, default_options[i].name, default_options[i].value);
+    }
     cib_set_option(cib, RESOURCE_TOLERATE, value.bytes);
     cib_set_option(cib, RESOURCE_PLANNER, "2");
 }
@@ -235,10 +242,6 @@ void resources_enable(struct cib *cib, const struct paths *volumes, uint64_t tol
 {
     for (size_t i = 0; i < COUNT(required_options); i++)
         cib_set_option(cib, required_options[i].name, required_options[i].value);
-    for (size_t i = 0; i < COUNT(default_options); i++) {
-        if (cib_get_option(cib, default_options[i].name) == NULL)
-            cib_set_option(cib, default_options[i].name, default_options[i].value);
-    }
     if (resources_are_enabled(cib) && !resources_are_planned(cib))
         convert(cib);
     resources_set_derived(cib, tolerance);

@@ -92,20 +92,35 @@ static bool read_mount_point(int table, char path[PATH_MAX])
     return false;
 }
 
-// Before Linux 7.0, pivot_root refuses an initramfs, which has no parent. So the jail covers it,
-// and what is mounted on it is detached. A mount that is not found has gone with its parent.
-static bool cover_initramfs(void)
+// How many mounts it has detached, or -1. One that is not found is hidden, or has just gone.
+static int detach_mounts(int table)
 {
     char path[PATH_MAX];
+    int count = 0;
+    if (lseek(table, 0, SEEK_SET) != 0)
+        return -1;
+    while (read_mount_point(table, path)) {
+        if (strcmp(path, "/") == 0)
+            continue;
+        if (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
+            count++;
+        else if (errno != ENOENT && errno != EINVAL)
+            return -1;
+    }
+    return errno == 0 ? count : -1;
+}
+
+// Older kernels' pivot_root refuses an initramfs, which has no parent. So the jail covers it, and
+// what is mounted on it is detached, one layer in each pass.
+static bool cover_initramfs(void)
+{
     int table = open("/proc/self/mounts", O_RDONLY | O_CLOEXEC);
     if (table < 0)
         return false;
-    bool is_covered = mount(".", "/", NULL, MS_MOVE, NULL) == 0;
-    while (is_covered && read_mount_point(table, path))
-        is_covered = strcmp(path, "/") == 0 || umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 ||
-                     errno == ENOENT || errno == EINVAL;
-    is_covered = is_covered && errno == 0;
-    return close(table) == 0 && is_covered && chroot(".") == 0;
+    int count = mount(".", "/", NULL, MS_MOVE, NULL) == 0 ? 1 : -1;
+    while (count > 0)
+        count = detach_mounts(table);
+    return close(table) == 0 && count == 0 && chroot(".") == 0;
 }
 
 // The program must keep no volume mounted.

@@ -2,13 +2,16 @@
 #include "hypervisor/operations/power/host_steps.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/cli/value.h"
 #include "base/host/clock.h"
+#include "base/host/draft.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
@@ -28,7 +31,8 @@
 #include "hypervisor/operations/subcommand.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-#define REVOKED VM_RUN "/.revoked-" // then a token's ID
+#define HOST_STATE "/var/lib/lunvm-web"
+#define REVOKED    "revoked-token-" // then its ID
 
 enum { LEAVE_MS = 120000, LOOK_EVERY_US = 100000, STEP_MS = 90000000, WHY_BYTES = 2 * PATH_MAX };
 
@@ -151,21 +155,23 @@ static bool fail_at(const char *path, struct text *why)
     return failure(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
 }
 
-// Like the copies of tokens, the marks last until a reboot.
-static bool mark_revoked(const char *id, struct text *why)
+// The mark outlasts a reboot, because another host's copy may.
+bool host_step_mark_revoked(const char *id, struct text *why)
 {
-    TEXT(path, PATH_MAX);
-    text_add(&path, REVOKED "%s", basename(id));
-    if (mkdir(VM_RUN, S_IRWXU) != 0 && errno != EEXIST)
-        return fail_at(VM_RUN, why);
-    return mknod(path.bytes, S_IFREG | S_IRUSR, 0) == 0 || errno == EEXIST ||
-           fail_at(path.bytes, why);
+    TEXT(name, NAME_MAX);
+    text_add(&name, REVOKED "%s", basename(id));
+    if (mkdir(HOST_STATE, S_IRWXU) != 0 && errno != EEXIST)
+        return fail_at(HOST_STATE, why);
+    CLEANUP_CLOSE int folder = open(HOST_STATE, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return (folder >= 0 && draft_replace(folder, name.bytes,
+                                         &(struct draft_content){"", 0, .mode = S_IRUSR}) == 0) ||
+           fail_at(HOST_STATE, why);
 }
 
 static bool check_not_revoked(const char *id, struct text *why)
 {
     TEXT(path, PATH_MAX);
-    text_add(&path, REVOKED "%s", basename(id));
+    text_add(&path, HOST_STATE "/" REVOKED "%s", basename(id));
     if (access(path.bytes, F_OK) == 0)
         return failure(why, CODE_PERMISSION, "the token is revoked");
     return errno == ENOENT || fail_at(path.bytes, why);
@@ -201,7 +207,7 @@ static const struct step {
     {"ready", do_nothing},       {"close", close_host},          {"shutdown", shut_down},
     {"unmount", unmount_volume}, {"mount", mount_volume},        {"resume", starter_start_host},
     {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance},  {"ft-quit", quit_standby},
-    {"network", use_network},    {"overcommit", use_overcommit}, {"revoke", mark_revoked},
+    {"network", use_network},    {"overcommit", use_overcommit}, {"revoke", host_step_mark_revoked},
     {"vouch", check_not_revoked}};
 
 // NULL if there is no such step.
@@ -264,7 +270,10 @@ bool host_step_run_everywhere(const char *step, const char *argument, struct tex
     if (!nodes_read(&nodes, why))
         return false;
     members_read(&members);
-    if (!members.is_quorate && (strcmp(step, "ready") == 0 || strcmp(step, "vouch") == 0)) {
+    // With two_node, the host that was fenced keeps its quorum.
+    bool has_majority = 2 * (unsigned)__builtin_popcountll(members.online) > nodes.count;
+    if ((!members.is_quorate && strcmp(step, "ready") == 0) ||
+        (!has_majority && strcmp(step, "vouch") == 0)) {
         text_fail(why, CODE_NO_CLUSTER,
                   "this host has no quorum, and cannot reach the others; see `lunfs nodes`");
         return false;

@@ -10,7 +10,7 @@
 //   network             network_refresh, and waits until its service listens there
 //   overcommit          overcommit_refresh
 //   revoke ID           marks that API token as revoked
-//   vouch ID            fails if it has that mark; of all hosts, only with quorum
+//   vouch ID            fails if it has that mark; of all hosts, only if most are up
 #pragma once
 
 #include <stdbool.h>
@@ -22,6 +22,8 @@ struct text;
 struct json_object *host_step_answer(struct json_object *request);
 // On all hosts that are up, at once. False with each failure in `why`.
 bool host_step_run_everywhere(const char *step, const char *argument, struct text *why);
+// The step `revoke`, on this host alone.
+bool host_step_mark_revoked(const char *id, struct text *why);
 // For a VM that is to stay off: a primary that cannot end the ownership of its disks would leave
 // them to its standby. `answer` is its query-ft, or NULL. Takes a few seconds at most.
 void host_step_quit_standby(struct json_object *answer, const char *folder);

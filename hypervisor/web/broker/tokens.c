@@ -190,10 +190,13 @@ static void note_revocation(const char *id)
     RECORD(record);
     TEXT(why, STORE_WHY_BYTES);
     TEXT(sentence, EVENT_MESSAGE_BYTES);
-    if (record_take(&record, &revocation_records, id, true, &why) && record_save(&record, &why))
+    bool is_marked = host_step_mark_revoked(id, &why);
+    if (record_take(&record, &revocation_records, id, true, &why) && record_save(&record, &why) &&
+        is_marked)
         return;
-    text_add(&sentence, "A restore of the settings may bring back the revoked token %s: %s", id,
-             why.bytes);
+    text_add(&sentence,
+             "A restore of the settings, or a host's copy, may bring back the revoked token %s: %s",
+             id, why.bytes);
     event_post(NULL, &(struct event_post){
                          .kind = "web.token", .message = sentence.bytes, .level = EVENT_WARNING});
 }

@@ -62,7 +62,7 @@ await testCase("with a stalled LUN the status says so, sessions and metrics work
     await leaked.get("/session");
     await on("n1", "lunvm-web", "token", "revoke", secret.split("_")[1] ?? "");
     // As if its service had been out of reach.
-    await on("n3", "sh", "-c", "rm /run/lunvm/.revoked-*");
+    await on("n3", "sh", "-c", "rm /var/lib/lunvm-web/revoked-token-*");
     await shell("web_lun_stall n3");
     try {
         await stream.next("status", (status) => status.volumes[0].state === "stalled");

@@ -27,7 +27,9 @@ static const struct pair required_options[] = {
 
 // An administrator's values of these are kept.
 static const struct pair default_options[] = {
-    {"concurrent-fencing", "true"}, {"stonith-max-attempts", "INFINITY"}, {"migration-limit", "2"},
+    {"concurrent-fencing", "true"},
+    {"stonith-max-attempts", "INFINITY"},
+    {"migration-limit", "2"},
     {"load-threshold", "1000%"},    // by default, a busy host restarts only one VM at a time
     {"cluster-ipc-limit", "10000"}, // a daemon that is more events behind is disconnected
     // Every host records each result, and serves no client while results are queued. By default a

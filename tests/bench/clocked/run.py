@@ -87,6 +87,7 @@ TABLES = {
     "plain": Table("LUN of 100 us"),
     "cache": Table("With a write cache", Array(cache_mib=32)),
     "slow": Table("LUN of 500 us", Array(latency_us=500)),
+    "luks": Table("On dm-crypt", Array(is_encrypted=True), stores=(Direct,)),
     "aged": Table("An aged disk", is_aged=True),
     "qemu": Table("Sent by QEMU", stores=(Thin, Qcow2OnLvm, Qcow2OnGfs2, Direct), send=with_qemu),
 }
@@ -121,7 +122,8 @@ def prepare_host(*more: str) -> None:
     """The clock races while the host waits for a file from outside. A file that is touched moves into its memory."""
     os.environ["DM_DISABLE_UDEV"] = "1"
     tree = os.environ["MODULE_TREE"]
-    run("modprobe", "--dirname", tree, "-a", "configfs", "fuse", "crc32c_generic", "dm_thin_pool", "gfs2")
+    run("modprobe", "--dirname", tree, "-a", "configfs", "fuse", "crc32c_generic", "dm_thin_pool", "gfs2",
+        "dm_crypt", "xts", "ecb", "aesni_intel")
     run("modprobe", "--dirname", tree, "null_blk", "nr_devices=0")
     run("insmod", f"{tree}/../direct/lunfs_direct.ko")
     run("mount", "-t", "configfs", "none", "/sys/kernel/config")

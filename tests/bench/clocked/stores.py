@@ -22,6 +22,7 @@ def add_map(name: str, table: str) -> str:
 class Array:
     latency_us: int = 100
     cache_mib: int = 0
+    is_encrypted: bool = False
 
     def new_lun(self, name: str, mib: int) -> str:
         """It is written once, because null_blk would charge the first writer for its pages."""
@@ -33,7 +34,13 @@ class Array:
         pathlib.Path("/sys/block", name, "queue/scheduler").write_text("none")
         run("dd", "if=/dev/zero", f"of=/dev/{name}", "bs=1M", f"count={mib}", "oflag=direct", "conv=fsync",
             "status=none")
-        return f"/dev/{name}"
+        if not self.is_encrypted:
+            return f"/dev/{name}"
+        # The table that cryptsetup loads for lunfs, without the header.
+        run("dmsetup", "create", f"{name}-plain", "--uuid", f"CRYPT-LUKS2-0-{name}", "--table",
+            f"0 {mib << 11} crypt aes-xts-plain64 {os.urandom(64).hex()} 0 /dev/{name} 0"
+            " 3 allow_discards no_read_workqueue no_write_workqueue")
+        return f"/dev/mapper/{name}-plain"
 
 
 class Store:

@@ -238,6 +238,7 @@ static void note_layer(struct walk *walk, const struct node *node)
     text_add(&layer, "%s %s", node->layer.name, is_map ? map : node->name);
     text_add(&walk->layers, "%s", layer.bytes);
     blame(walk, node->layer.sharing, layer.bytes);
+    walk->stack->is_encrypted |= node->layer.role == LAYER_ENCRYPTS;
     if (node->layer.holds_io)
         timeout_tally_add(&walk->tally, node->layer.name, TIMEOUT_FOR_EVER);
 }

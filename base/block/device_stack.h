@@ -46,6 +46,7 @@ struct device_stack {
     dev_t lun;
     char lun_name[32]; // the kernel's
     bool passes_discards;
+    bool is_encrypted; // one of the layers is dm-crypt
     // The array frees space in pages of this size, the first of which begins at this offset.
     uint64_t discard_page_bytes, discard_page_offset;
     enum stack_flushes flushes;

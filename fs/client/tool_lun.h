@@ -3,6 +3,7 @@
 // is called there.
 #pragma once
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -14,6 +15,7 @@ struct cli_call;
 
 struct tool_lun {
     const char *path;
+    char map[PATH_MAX]; // holds `path` for an encrypted LUN
     struct block_device *device;
     struct lun_label label;
 };

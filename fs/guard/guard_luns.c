@@ -41,37 +41,11 @@ int guard_lun_find(int socket, uint64_t lun_id, struct guard_lun_found *found)
     }
 }
 
-static void find(const char *first, const struct lun_label *label, struct guard_lun_found *found)
-{
-    struct text why;
-    text_init(&why, found->why, sizeof(found->why));
-    if (lun_find(first, label, found->path, &why) != 0) {
-        found->result = -ERROR_LUN_MISSING;
-        return;
-    }
-    CLEANUP_CLOSE int descriptor = open(found->path, O_RDONLY | O_CLOEXEC);
-    if (descriptor < 0) {
-        text_add(&why, "%s: %s", found->path, strerror(errno));
-        found->result = -ERROR_LUN_MISSING;
-        return;
-    }
-    found->stack = device_stack_read(descriptor);
-}
-
 bool guard_lun_hear(int socket, uint64_t *lun_id)
 {
     *lun_id = 0;
     ssize_t got = recv(socket, lun_id, sizeof(*lun_id), MSG_DONTWAIT);
     return got == sizeof(*lun_id) || (got < 0 && (errno == EAGAIN || errno == EINTR));
-}
-
-int guard_lun_answer(int socket, const char *first, const uint8_t format_id[16], uint64_t lun_id)
-{
-    struct guard_lun_found found = {.id = lun_id};
-    struct lun_label label = {.lun_id = lun_id};
-    memcpy(label.format_id, format_id, sizeof(label.format_id));
-    find(first, &label, &found);
-    return send(socket, &found, sizeof(found), MSG_NOSIGNAL) == sizeof(found) ? 0 : -errno;
 }
 
 // --- what is open ----------------------------------------------------------------------------

@@ -11,11 +11,13 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/escape.h"
 #include "base/host/clock.h"
 #include "base/host/mount_type.h"
+#include "fs/encryption/luks.h"
 #include "fs/probe/volume_probe.h"
 
-enum { DEVICE_WAIT_S = 90, COMMAND_BYTES = 16384, TAG_BYTES = 300 };
+enum { DEVICE_WAIT_S = 90, COMMAND_BYTES = 16384, TAG_BYTES = 300, UNLOCK_WHY_BYTES = 2048 };
 
 static const char *after(const char *text, const char *prefix)
 {
@@ -143,12 +145,21 @@ static long device_timeout_s(void)
     return seconds >= 0 && end != given && *end == '\0' ? seconds : DEVICE_WAIT_S;
 }
 
+// The search reports a volume that is missing. One that is found may still lack a further LUN.
+static void unlock_luns(bool is_first)
+{
+    TEXT(why, UNLOCK_WHY_BYTES);
+    if (!luks_open_all(NULL, NULL, &why) && is_first)
+        escape_fprintf(stderr, "mount.lunfs: %s\n", why.bytes);
+}
+
 static bool wait_for_device(const char *tag, char device[PATH_MAX], struct text *why)
 {
     time_t began = clock_now(CLOCK_MONOTONIC).tv_sec;
     long timeout_s = device_timeout_s();
     for (bool is_first = true;; is_first = false) {
         text_init(why, why->bytes, why->capacity);
+        unlock_luns(is_first);
         int result = volume_find_settled(tag, device, why);
         if (result != -ENODEV ||
             (timeout_s != 0 && clock_now(CLOCK_MONOTONIC).tv_sec - began >= timeout_s))
@@ -167,6 +178,7 @@ bool mount_source_resolve(const char *what, const char *directory, char device[P
     const char *unresolved = after(what, "lunfs:");
     if (unresolved != NULL && parse_source(unresolved, &tag))
         return wait_for_device(tag.bytes, device, why);
+    unlock_luns(true);
     bool is_device = stat(what, &status) == 0 && S_ISBLK(status.st_mode);
     return volume_find(is_device && find_tag(what, directory, &tag) ? tag.bytes : what, device,
                        why);

@@ -7,6 +7,8 @@
 //
 // "lunfs:LABEL=..." and "lunfs:UUID=..." pass through mount(8) and systemd unresolved. They wait
 // for the device as systemd does: 90 s, or LUNFS_DEVICE_TIMEOUT seconds (0: without limit).
+//
+// Encrypted LUNs are unlocked first.
 #pragma once
 
 #include <limits.h>

@@ -10,7 +10,9 @@
 #include "base/block/block_device_file.h"
 #include "base/block/device_stack.h"
 #include "base/error.h"
+#include "base/host/paths.h"
 #include "fs/format/format_find.h"
+#include "fs/probe/luks_lun.h"
 #include "fs/probe/lun_find.h"
 #include "fs/probe/qualify_mark.h"
 #include "fs/probe/signatures.h"
@@ -195,6 +197,14 @@ int occupied_check(const struct occupied_question *question, struct occupied *oc
     if (qualify_mark_is_on(question->device)) {
         text_add(why, "the device is in use by 'lunfs qualify' (--force does not override this); "
                       "if no host runs that any more, use 'lunfs qualify --clean'");
+        return -EBUSY;
+    }
+    struct luks_lun lun;
+    if (luks_lun_read(question->path, &lun) == 0 && path_is_same_file(question->path, lun.path)) {
+        text_add(why,
+                 "the device has an encrypted lunfs volume (UUID %s), which other hosts may be "
+                 "using (--force does not override this); if none is, use 'wipefs --all'",
+                 lun.key_id);
         return -EBUSY;
     }
     int result = check_volume(question, occupied, why);

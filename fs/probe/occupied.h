@@ -4,6 +4,7 @@
 //   another file system, a partition table (libblkid)    only with -f; then its signatures go
 //   a lunfs volume                                       only with -f, and never while it is in use
 //   a lunfs volume of a newer format                     never: nobody here can tell its heartbeats
+//   a LUN that lunfs has encrypted                       never: its heartbeats cannot be seen
 //   a test of lunfs qualify                              never: its hosts may still write
 #pragma once
 

@@ -20,9 +20,10 @@ const char *volume_probe_error_text(int error);
 
 // Whether `what` begins with UUID= or LABEL=.
 bool volume_is_tag(const char *what);
-// The device that `what` names: a path as it is, or the one block device with that UUID= or LABEL=.
-// Paths of a multipath map do not count. A device that does not answer for 5 s is left out. False
-// with a sentence in `why` if there is none or more than one. Forks, so not for the worker.
+// The device that `what` names: a path as it is, or its map if it is an unlocked LUN (luks_lun.h),
+// or the one block device with that UUID= or LABEL=. Paths of a multipath map do not count. A
+// device that does not answer for 5 s is left out. False with a sentence in `why` if there is none
+// or more than one. Forks, so not for the worker.
 bool volume_find(const char *what, char path[PATH_MAX], struct text *why);
 // The same while devices are still appearing: one counts once udev has decided whether it is a
 // multipath path. 0; -ENODEV: none yet; -ENOTUNIQ.

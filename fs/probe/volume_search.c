@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "fs/format/format_find.h"
 #include "fs/probe/device_roll.h"
+#include "fs/probe/luks_lun.h"
 #include "fs/probe/lun_stack.h"
 #include "fs/probe/volume_probe.h"
 
@@ -226,7 +227,8 @@ static int search_in(const char *directory, const char *partitions, const char *
 {
     struct search search = {.directory = directory, .what = what};
     if (!volume_is_tag(what)) {
-        text_copy(path, PATH_MAX, what);
+        if (!luks_lun_find_map(what, path))
+            text_copy(path, PATH_MAX, what);
         return 0;
     }
     list_candidates(&search, partitions);

@@ -17,6 +17,7 @@ extern const struct cli_command tool_events_command;
 extern const struct cli_command tool_export_command;
 extern const struct cli_command tool_fence_command;
 extern const struct cli_command tool_freeze_command;
+extern const struct cli_command tool_encryption_command;
 extern const struct cli_command tool_grow_command;
 extern const struct cli_command tool_image_command;
 extern const struct cli_command tool_health_command;
@@ -82,6 +83,7 @@ static const struct cli_command *const subcommands[] = {
     CLI_HEADING("Manage a volume"),
     &tool_grow_command,
     &tool_device_command,
+    &tool_encryption_command,
     &tool_slots_command,
     &tool_quota_command,
     &tool_trim_command,

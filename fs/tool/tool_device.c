@@ -25,8 +25,9 @@
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_file.h"
 #include "fs/probe/volume_probe.h"
+#include "fs/tool/encryption/further_lun.h"
 
-enum { LOOK_EVERY_MS = 200, RELEASE_LOOKS_MAX = 75 };
+enum { LOOK_EVERY_MS = 200, RELEASE_LOOKS_MAX = 75, UNLOCK_ATTEMPTS = 4 };
 #define MUST_GROW "the volume does not fill its last LUN; run 'lunfs grow' first"
 
 // --- list ------------------------------------------------------------------------------------
@@ -80,6 +81,7 @@ static int list(const struct tool_target *target, const struct cli_call *call)
 
 struct device_change {
     struct tool_change change; // first
+    const struct tool_target *target;
     struct tool_lun *lun;
     bool is_forced;
 };
@@ -98,7 +100,8 @@ static int take_lun(struct tool_change *change, struct geometry *geometry, struc
         device->lun->label = volume_file_label(geometry, used);
         tool_lun_give_back(device->lun); // if an interrupted addition has left that label on it
     }
-    int result = tool_lun_prepare(device->lun, geometry->format_id, device->is_forced, why);
+    int result = further_lun_prepare(device->target, device->lun, geometry->format_id,
+                                     device->is_forced, why);
     if (result != 0)
         return result;
     why->length = 0;
@@ -120,7 +123,7 @@ static int add_to_device(const struct cli_call *call, const struct tool_target *
                          struct tool_lun *lun)
 {
     struct device_change change = {
-        .change.run = take_lun, .lun = lun, .is_forced = cli_has(call, "force")};
+        .change.run = take_lun, .target = target, .lun = lun, .is_forced = cli_has(call, "force")};
     struct geometry geometry;
     int exit_code = tool_change_device(target->name, &change.change, &geometry);
     return exit_code == TOOL_EXIT_OK
@@ -240,8 +243,9 @@ static bool take_back(const struct tool_target *target, struct tool_lun *lun)
     return answer != NULL;
 }
 
-static int add_to_mount(const struct cli_call *call, const struct tool_target *target,
-                        struct tool_lun *lun)
+// -EAGAIN, without a message, if another node was too slow and it `may_repeat`.
+static int try_adding(const struct cli_call *call, const struct tool_target *target,
+                      struct tool_lun *lun, bool may_repeat)
 {
     uint8_t format_id[16];
     int exit_code = TOOL_EXIT_FAILURE;
@@ -258,7 +262,7 @@ static int add_to_mount(const struct cli_call *call, const struct tool_target *t
         return TOOL_EXIT_FAILURE;
     if (must_grow && !is_repeated)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: " MUST_GROW, target->name);
-    if (tool_lun_prepare(lun, format_id, cli_has(call, "force"), &why) != 0)
+    if (further_lun_prepare(target, lun, format_id, cli_has(call, "force"), &why) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     struct json_object *answer = tool_device_begin(target, lun, NULL);
     if (answer == NULL) {
@@ -272,11 +276,23 @@ static int add_to_mount(const struct cli_call *call, const struct tool_target *t
     if (json_text(state, "ended_by")[0] == '\0') {
         exit_code = tool_report_size(call, target->name, size_of(state));
     } else {
-        exit_code = blame(target, lun, state);
+        may_repeat = may_repeat && lun->map[0] != '\0' && json_flag(state, "free") &&
+                     json_text(state, "waits_for")[0] != '\0';
+        exit_code = may_repeat ? -EAGAIN : blame(target, lun, state);
         if (json_flag(state, "free"))
             tool_lun_give_back(lun);
     }
     json_object_put(state);
+    return exit_code;
+}
+
+// The other nodes unlock an encrypted LUN when they first miss it, and a TPM can be slow.
+static int add_to_mount(const struct cli_call *call, const struct tool_target *target,
+                        struct tool_lun *lun)
+{
+    int exit_code = -EAGAIN;
+    for (int attempt = 1; exit_code == -EAGAIN; attempt++)
+        exit_code = try_adding(call, target, lun, attempt < UNLOCK_ATTEMPTS);
     return exit_code;
 }
 
@@ -336,6 +352,7 @@ static int run_device(const struct cli_call *call)
         return TOOL_EXIT_FAILURE;
     switch (call->command->id) {
     case ADD:
+        further_lun_resolve(&lun);
         return target.is_mounted ? add_to_mount(call, &target, &lun)
                                  : add_to_device(call, &target, &lun);
     case REMOVE:
@@ -368,7 +385,8 @@ static const struct cli_command add_command = {
     .name = "add",
     .operands = "MOUNT|DEVICE LUN",
     .summary = "Add a LUN to a volume",
-    .notes = "Every node must see the new LUN. The volume may be mounted.",
+    .notes = "Every node must see the new LUN. The volume may be mounted. If it is encrypted, the "
+             "new LUN is encrypted too.",
     .examples = "lunfs device add /vm /dev/mapper/lun1\n"
                 "lunfs device add /dev/mapper/lun0 /dev/mapper/lun1\n",
     .options = {force_options, cli_json_options},

@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/client/tool_lun.h"
+#include "fs/tool/encryption/further_lun.h"
 
 enum { LOOK_EVERY_MS = 200, LOOKS_MAX = 25 };
 
@@ -136,7 +137,7 @@ static bool prepare(const struct tool_target *target, struct tool_lun *new, bool
     uint8_t format_id[16];
     TEXT(why, 1024);
     return tool_device_format_id(target, format_id) &&
-           (tool_lun_prepare(new, format_id, is_forced, &why) == 0 ||
+           (further_lun_prepare(target, new, format_id, is_forced, &why) == 0 ||
             tool_fail(0, "%s", why.bytes));
 }
 
@@ -180,6 +181,8 @@ int tool_device_remove(const struct cli_call *call, const struct tool_target *ta
                        const char *path, const char *onto)
 {
     struct tool_lun old = {.path = path}, new = {.path = onto};
+    further_lun_resolve(&old);
+    further_lun_resolve(&new);
     if (!target->is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s: a LUN can be removed only while the volume is mounted; mount it on "
@@ -188,14 +191,14 @@ int tool_device_remove(const struct cli_call *call, const struct tool_target *ta
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;
-    struct json_object *device = find_lun(state, path, &old.label);
+    struct json_object *device = find_lun(state, old.path, &old.label);
     int exit_code;
     if (device == NULL || (json_flag(device, "joins") && json_flag(state, "adding")))
         exit_code = refuse(target, path);
     else if (json_flag(device, "joins"))
-        exit_code = take_back(target, state, path) ? report_removed(call, target, path, NULL)
-                                                   : TOOL_EXIT_FAILURE;
-    else if (onto != NULL && !take_back(target, state, onto))
+        exit_code = take_back(target, state, old.path) ? report_removed(call, target, path, NULL)
+                                                       : TOOL_EXIT_FAILURE;
+    else if (onto != NULL && !take_back(target, state, new.path))
         exit_code = TOOL_EXIT_FAILURE;
     else
         exit_code = remove_found(call, target, &old, &new, json_text(device, "id"));

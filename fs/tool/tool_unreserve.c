@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/cluster/fencing/claim.h"
+#include "fs/probe/luks_lun.h"
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_probe.h"
 
@@ -115,7 +116,17 @@ static int run_unreserve(const struct cli_call *call)
         return tool_fail(
             TOOL_EXIT_FAILURE,
             "%s is not a whole LUN; files and partitions have no persistent reservations", path);
-    int exit_code = check_unused(path, descriptor);
+    struct luks_lun encrypted;
+    bool is_encrypted = luks_lun_read(path, &encrypted) == 0;
+    bool is_locked = is_encrypted && encrypted.map[0] == '\0';
+    if (is_locked && cli_has(call, "yes"))
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s is locked, so it cannot be seen whether hosts use it; run 'lunfs "
+                         "encryption unlock' first, or confirm on a terminal without --yes",
+                         path);
+    if (is_locked)
+        tool_warn("%s is locked, so it cannot be seen whether hosts use it", path);
+    int exit_code = check_unused(is_encrypted && !is_locked ? encrypted.map : path, descriptor);
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;
     if (!cli_has(call, "yes") && !is_sure(path))

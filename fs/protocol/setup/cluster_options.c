@@ -35,6 +35,9 @@ const struct cli_option cluster_init_options[] = {
      .repeats = true},
     {.name = "name", .value = "CLUSTER", .help = "Name of the new cluster (default: lunfs)"},
     {.name = "label", .letters = "L", .value = "LABEL", .help = "Label of the new volume"},
+    {.name = "encrypt",
+     .help = "Encrypt the new volume with LUKS2",
+     .details = "The command prints a recovery key, which each joining host asks for."},
     {.name = "use-existing", .help = "Keep the lunfs volume that DEVICE already holds"},
     {.name = "force",
      .letters = "f",
@@ -46,6 +49,20 @@ const struct cli_option cluster_init_options[] = {
      .help = "With --force: the label or UUID of what DEVICE holds",
      .details = "Other labelled data is then refused. Without it, the command asks on a terminal, "
                 "and otherwise only names what it destroys."},
+    {0},
+};
+
+const struct cli_option cluster_unlock_options[] = {
+    {.name = "unlock",
+     .value = "file|tpm|URL",
+     .help = "How this host keeps the key of an encrypted volume",
+     .details =
+         "In a file, sealed by its TPM, or bound to the Tang server at URL, to which "
+         "#THUMBPRINT may be added. The default is file, and for a join what init was given."},
+    {.name = "key-file",
+     .value = "FILE",
+     .help = "Read the recovery key or passphrase from FILE, or with - from standard input",
+     .details = "For several volumes it has one in each line."},
     {0},
 };
 

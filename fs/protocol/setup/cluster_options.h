@@ -48,11 +48,13 @@ enum cluster_subcommand {
     .notes = "Earlier join tokens, and copies of the old key, then admit no one.",                 \
     .examples = program " cluster rotate-key\n"
 
+#define CLUSTER_RECOVERY_TEXT "Keep this recovery key safe; it is not shown again:"
+
 // A hidden option of `lunfs cluster remove`, for the dry run before lunvm empties the hosts.
 #define CLUSTER_ASSUME_EMPTY "assume-empty"
 
 extern const struct cli_option cluster_common_options[], cluster_mount_options[],
-    cluster_init_options[];
+    cluster_init_options[], cluster_unlock_options[];
 
 // The value of --timeout, or its default. False with a sentence in `why`.
 bool cluster_options_timeout(const struct cli_call *call, uint64_t *timeout_ms, struct text *why);

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/tool/setup/setup_encryption.h"
 #include "fs/tool/setup/setup_fstab.h"
 #include "fs/tool/setup/setup_host.h"
 #include "fs/tool/setup/setup_mount.h"
@@ -84,18 +85,62 @@ static bool check_existing_volume(const struct setup_host *host, bool was_there)
            setup_volume_check_shared(&host->setup, &host->volume);
 }
 
+// An earlier run may have encrypted the LUN, or --use-existing may name such a one. Only that asks
+// for the recovery key. A dry run cannot look into a locked LUN, and then leaves `lun->map` empty.
+static bool unlock_existing(const struct cli_call *call, struct setup_host *host,
+                            struct luks_lun *lun)
+{
+    HOST_KEY(key);
+    TEXT(why, 1024);
+    if (!luks_lun_is_first(lun))
+        return setup_fail("%s is a further LUN of the encrypted volume with UUID %s", lun->path,
+                          lun->key_id);
+    if (!cli_has(call, "use-existing") &&
+        !(host_key_load(&key, lun->key_id, &why) && luks_check_key(lun, &key, &why)))
+        return setup_fail(
+            "%s is encrypted for the volume with UUID %s, and %s. If another host has "
+            "set it up, run 'lunfs cluster join' here. Otherwise --use-existing keeps "
+            "its files, and 'wipefs --all' destroys them",
+            lun->path, lun->key_id, why.bytes);
+    return setup_encryption_unlock(call, host, lun, &key) &&
+           setup_encryption_keep_key(call, host, lun, &key);
+}
+
+static bool format(const struct cli_call *call, struct setup_host *host,
+                   struct format_request *request)
+{
+    if (cli_has(call, "encrypt") && request->key_id == NULL) {
+        if (host->volume.exists)
+            return setup_fail("the volume on %s exists, and is not encrypted. Create an encrypted "
+                              "one on another LUN, and move the VMs there",
+                              host->volume.device);
+        if (!setup_encryption_format(call, host, request))
+            return false;
+        request->key_id = host->volume.uuid;
+    }
+    request->is_forced |= request->key_id != NULL; // a new map reads as noise
+    return setup_volume_format(&host->setup, request, &host->volume);
+}
+
 static bool set_up(const struct cli_call *call, const struct node_list *list,
                    struct setup_host *host)
 {
     const char *name = cli_value(call, "name");
-    const struct format_request request = {.device = call->operands[0],
-                                           .directory = host->invitation.directory,
-                                           .label = cli_value(call, "label"),
-                                           .is_forced = cli_has(call, "force"),
-                                           .doomed = cli_value(call, "erase"),
-                                           .may_ask = !host->setup.is_dry_run &&
-                                                      isatty(STDIN_FILENO) && isatty(STDERR_FILENO),
-                                           .uses_existing = cli_has(call, "use-existing")};
+    struct luks_lun lun;
+    bool is_encrypted = luks_lun_read(call->operands[0], &lun) == 0;
+    if (is_encrypted && !unlock_existing(call, host, &lun))
+        return false;
+    if (is_encrypted && lun.map[0] == '\0')
+        return true;
+    struct format_request request = {.device = is_encrypted ? lun.map : call->operands[0],
+                                     .key_id = is_encrypted ? lun.key_id : NULL,
+                                     .directory = host->invitation.directory,
+                                     .label = cli_value(call, "label"),
+                                     .is_forced = cli_has(call, "force"),
+                                     .doomed = cli_value(call, "erase"),
+                                     .may_ask = !host->setup.is_dry_run && isatty(STDIN_FILENO) &&
+                                                isatty(STDERR_FILENO),
+                                     .uses_existing = cli_has(call, "use-existing")};
     struct corosync_host *corosync = &host->corosync;
     bool is_new = corosync->conf.origin == COROSYNC_NONE;
     if (!(is_new ? plan_new_cluster(name, list, corosync)
@@ -103,7 +148,7 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
         !setup_volume_plan(&request, &host->volume) || !setup_host_check(host))
         return false;
     bool was_there = host->volume.exists;
-    if (!setup_volume_format(&host->setup, &request, &host->volume) ||
+    if (!format(call, host, &request) ||
         (is_new && !corosync_host_install(&host->setup, corosync)) ||
         !corosync_host_activate(&host->setup, corosync, is_new) ||
         !check_existing_volume(host, was_there) || !setup_host_mount(host))
@@ -112,13 +157,16 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
     // A repeated command need not give -o again.
     setup_fstab_options(&host->volume, host->invitation.directory, host->invitation.options,
                         sizeof(host->invitation.options));
-    return setup_host_invite(host, list->count > 0 && list->count == corosync->conf.list.count);
+    return setup_host_invite(host, list->count > 0 && list->count == corosync->conf.list.count) &&
+           setup_encryption_finish(host);
 }
 
 int setup_cluster_init(const struct cli_call *call, struct setup_host *host)
 {
     struct node_list list = {0};
     int exit_code = take_cluster(call, &list);
+    if (exit_code == TOOL_EXIT_OK)
+        exit_code = setup_encryption_take_options(call, host, true);
     if (exit_code == TOOL_EXIT_OK)
         exit_code = setup_host_take_options(call, host);
     if (exit_code != TOOL_EXIT_OK)

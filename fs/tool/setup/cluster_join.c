@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/fuse_mount.h"
+#include "fs/tool/setup/setup_encryption.h"
 #include "fs/tool/setup/setup_host.h"
 #include "fs/tool/setup/setup_mount.h"
 #include "fs/tool/setup/setup_pacemaker.h"
@@ -205,11 +206,39 @@ static int take_volume(const struct cli_call *call, const struct paths *tokens, 
                : TOOL_EXIT_FAILURE;
 }
 
+// The token can be read only with the unlocked LUN, and then says how to keep the key. A dry run
+// leaves a LUN locked.
+static bool unlock(const struct cli_call *call, const char *token, const char *device,
+                   struct setup_host *host, bool *is_locked)
+{
+    struct luks_lun lun;
+    uint8_t uuid[16];
+    HOST_KEY(key);
+    if (!join_token_volume(token, uuid) || !setup_encryption_find(device, uuid, &lun))
+        return true;
+    if (!setup_encryption_unlock(call, host, &lun, &key))
+        return false;
+    *is_locked |= lun.map[0] == '\0';
+    return lun.map[0] == '\0' || (open_invitation(token, lun.map, host) &&
+                                  setup_encryption_keep_key(call, host, &lun, &key));
+}
+
 // Both rounds end with the first volume, which has the cluster's configuration and is reported.
 int setup_cluster_join(const struct cli_call *call, struct setup_host *host)
 {
     CLEANUP_PATHS struct paths tokens = {.count = 0};
+    bool is_locked = false;
+    if (setup_encryption_take_options(call, host, false) != TOOL_EXIT_OK)
+        return TOOL_EXIT_USAGE;
     read_tokens(call->operands[0], &tokens);
+    for (size_t i = 0; i < tokens.count; i++) {
+        if (!unlock(call, tokens.each[i], i == 0 ? call->operands[1] : NULL, host, &is_locked))
+            return TOOL_EXIT_FAILURE;
+    }
+    if (is_locked) {
+        setup_warn("the other checks need the unlocked LUN, and were not run");
+        return TOOL_EXIT_OK;
+    }
     for (size_t i = tokens.count; i-- > 0;) {
         int exit_code = take_volume(call, &tokens, i, host);
         if (exit_code != TOOL_EXIT_OK || !setup_host_check(host))

@@ -9,6 +9,7 @@
 #include "base/host/mount_type.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/probe/luks_lun.h"
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_probe.h"
 #include "fs/tool/setup/setup.h"
@@ -136,7 +137,9 @@ static void make_entry(const struct setup_volume *volume, const char *options,
     text_add(&all, BOOT_OPTIONS "%s%s", options[0] != '\0' ? "," : "", options);
     if (volume_find(source.bytes, found, &ignored) && is_same_device(found, volume->device))
         return;
-    text_copy(entry->source, sizeof(entry->source), volume->device);
+    struct luks_lun lun; // systemd would wait for a map that only the mount opens
+    text_copy(entry->source, sizeof(entry->source),
+              luks_lun_read(volume->device, &lun) == 0 ? lun.path : volume->device);
     text_add(&all, "," UUID_OPTION "%s", volume->uuid);
 }
 

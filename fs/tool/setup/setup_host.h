@@ -15,6 +15,7 @@ struct setup_host {
     struct setup_volume volume;
     struct invitation invitation; // its directory and options are this host's too
     char *token; // malloc'ed, for the report; or NULL. A comma separates those of several volumes
+    char *recovery_key; // the same, of a volume that has just been encrypted
 };
 
 // Each returns a tool exit code. `host` is zeroed apart from `setup`.

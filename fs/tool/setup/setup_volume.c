@@ -70,16 +70,24 @@ static void describe_device(const struct setup_volume *volume, struct text *text
     text_add(text, " %s %s", volume->device, boot_id);
 }
 
+bool setup_volume_is_pending(const char *uuid)
+{
+    struct setup_file file;
+    setup_file_read(RECORD_PATH, &file);
+    CLEANUP_FREE char *record = file.bytes;
+    return strncmp(record, uuid, strlen(uuid)) == 0;
+}
+
 // `volume->uuid` is compared only if the volume exists.
 static bool is_recorded(const struct setup_volume *volume)
 {
     struct setup_file file;
     TEXT(device, PATH_MAX + 64);
+    if (volume->exists)
+        return setup_volume_is_pending(volume->uuid);
     setup_file_read(RECORD_PATH, &file);
     CLEANUP_FREE char *record = file.bytes;
     const char *blank = strchr(record, ' ');
-    if (volume->exists)
-        return strncmp(record, volume->uuid, strlen(volume->uuid)) == 0;
     describe_device(volume, &device);
     return blank != NULL && strcmp(blank, device.bytes) == 0;
 }
@@ -184,6 +192,18 @@ static bool plan_format(const struct format_request *request, struct setup_volum
                        volume->device));
 }
 
+// The volume's UUID is that of the header, by which a joining host finds the locked LUN.
+static bool plan_on_map(const struct format_request *request, struct setup_volume *volume)
+{
+    if (volume->exists || !setup_volume_is_pending(request->key_id))
+        return setup_fail("%s is encrypted for the volume with UUID %s. If another host has set it "
+                          "up, run 'lunfs cluster join' here. Otherwise --use-existing keeps its "
+                          "files, and 'wipefs --all' on the locked LUN destroys them",
+                          request->device, request->key_id);
+    text_copy(volume->uuid, sizeof(volume->uuid), request->key_id);
+    return true;
+}
+
 bool setup_volume_plan(const struct format_request *request, struct setup_volume *volume)
 {
     if (request->uses_existing)
@@ -196,6 +216,8 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
         (is_recorded(volume) || setup_mount_is_started(volume, request->directory) ||
          setup_fstab_has_uuid(volume, request->directory)))
         return true;
+    if (request->key_id != NULL)
+        return plan_on_map(request, volume);
     // Now, because plan_format replaces the UUID by which fstab names the volume.
     if (volume->exists && !setup_fstab_check(volume, request->directory))
         return false;
@@ -207,19 +229,25 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
     return plan_format(request, volume);
 }
 
+bool setup_volume_record(const struct setup_volume *volume)
+{
+    TEXT(record, PATH_MAX + 128);
+    text_add(&record, "%s", volume->uuid);
+    describe_device(volume, &record);
+    return setup_file_write(RECORD_PATH, record.bytes, record.length, 0644);
+}
+
 bool setup_volume_format(struct setup *setup, const struct format_request *request,
                          struct setup_volume *volume)
 {
-    TEXT(record, PATH_MAX + 128);
     if (volume->exists || !setup_announce(setup, "format %s", volume->device))
         return true;
-    text_add(&record, "%s", volume->uuid);
-    describe_device(volume, &record);
-    if (!setup_file_write(RECORD_PATH, record.bytes, record.length, 0644))
+    if (!setup_volume_record(volume))
         return false;
     if (run_mkfs(request, volume, false))
         return setup_volume_read(volume->device, volume);
-    unlink(RECORD_PATH); // what is on the LUN now may be another program's
+    if (request->key_id == NULL)
+        unlink(RECORD_PATH); // what is on the LUN now may be another program's
     return false;
 }
 

@@ -25,6 +25,7 @@ struct format_request {
     const char *doomed; // the label or UUID of that, if it has one; or NULL
     bool may_ask;       // on the terminal, in the place of `doomed`
     bool uses_existing;
+    const char *key_id; // if lunfs has encrypted the device; or NULL
 };
 
 // Decides whether the device is formatted, used as it is, or refused. Writes nothing. A volume that
@@ -34,6 +35,9 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
 // volume, until setup_volume_finish.
 bool setup_volume_format(struct setup *setup, const struct format_request *request,
                          struct setup_volume *volume);
+// Only that record, for a step before.
+bool setup_volume_record(const struct setup_volume *volume);
+bool setup_volume_is_pending(const char *uuid);
 // Call it once the volume is in fstab.
 void setup_volume_finish(const struct setup *setup);
 

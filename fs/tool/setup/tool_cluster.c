@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/encryption/secret_tool.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/setup/cluster_options.h"
 #include "fs/tool/setup/cluster_serve.h"
@@ -43,6 +44,7 @@ static void print_json(struct setup_host *host)
         json_add_text(result, "mount", host->invitation.directory);
         json_add_flag(result, "mounted", is_mounted(host));
         json_add_text(result, "token", host->token);
+        json_add_text(result, "recovery_key", host->recovery_key);
         json_add_array(result, "pending_hosts"); // a released member
     }
     tool_print_json(result);
@@ -64,6 +66,8 @@ static void print_text(const struct cli_call *call, const struct setup_host *hos
                       directory, votes.present, votes.expected);
     else if (!is_for_new_host)
         escape_printf("%s is mounted.\n", directory);
+    if (host->recovery_key != NULL)
+        printf(CLUSTER_RECOVERY_TEXT "\n\n%s\n\n", host->recovery_key);
     if (host->token != NULL)
         printf("Run this on %s, and keep the token secret:\n\nlunfs cluster join %s\n",
                is_for_new_host ? "the new host" : "each of the other hosts", host->token);
@@ -92,6 +96,7 @@ static int run_locked(const struct cli_call *call, const struct setup *setup)
         print_text(call, host);
     json_object_put(host->setup.actions);
     free(host->token);
+    secret_free(&host->recovery_key);
     explicit_bzero(host, sizeof(*host));
     return exit_code;
 }
@@ -122,8 +127,8 @@ static const struct cli_command init_command = {
              "already in a corosync cluster, omit --node: that cluster is used unchanged.",
     .examples = "lunfs cluster init /dev/mapper/mpatha --node h1=10.0.0.1 --node h2=10.0.0.2\n"
                 "lunfs cluster init /dev/mapper/mpathb /vm2\n",
-    .options = {cluster_init_options, cluster_mount_options, cluster_common_options,
-                cli_json_options},
+    .options = {cluster_init_options, cluster_unlock_options, cluster_mount_options,
+                cluster_common_options, cli_json_options},
     .run = run_cluster,
     .id = CLUSTER_INIT,
 };
@@ -137,7 +142,7 @@ static const struct cli_command join_command = {
              "days, and until the hosts or the key change.",
     .examples = "lunfs cluster join lunfs1-...\n"
                 "lunfs cluster join - < token.txt\n",
-    .options = {cluster_mount_options,
+    .options = {cluster_unlock_options, cluster_mount_options,
                 CLI_OPTIONS(
                     {.name = "keep-pacemaker",
                      .help = "Leave this host's Pacemaker and its configuration as they are",

@@ -19,6 +19,7 @@
 #include "hypervisor/manage/settings/user_layout.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/store/store.h"
+#include "hypervisor/vm/program.h"
 
 enum { FILE_BYTES_MAX = 64000000, DEPTH_MAX = 16 };
 
@@ -29,12 +30,21 @@ static bool check_reachable(struct text *why)
     return store_open(&store, why) && store_check_all_usable(&store, why);
 }
 
+// A restore has no use for them, and cryptsetup needs each as a file.
+static bool save_luks_headers(const char *path, struct text *why)
+{
+    TEXT(prefix, PATH_MAX);
+    text_add(&prefix, "%s.", path);
+    return program_run_quietly(
+        CHILD_ARGUMENTS("lunfs", "encryption", "save-headers", "--", prefix.bytes), why);
+}
+
 bool settings_file_save(const char *path, bool skips_ha, size_t *count, struct text *why)
 {
     CLEANUP_JSON struct json_object *others = json_object_new_object();
     if (!check_reachable(why) || !saved_jobs_collect(others, why) ||
         (!skips_ha && !saved_protection_collect(others, why)) ||
-        !archive_save(path, others, count, why))
+        !archive_save(path, others, count, why) || !save_luks_headers(path, why))
         return false;
     struct json_object *protection = json_object_object_get(others, "ha");
     *count += json_count(others, "schedules") + json_count(others, "replication") +

@@ -182,6 +182,8 @@ static int run(const struct cli_call *call)
     for (unsigned i = 0; i < json_count(result, "actions"); i++)
         cluster_setup_announce(&setup, "%s",
                                json_object_get_string(json_element(result, "actions", i)));
+    if (json_string(result, "recovery_key") != NULL) // now, because a later step may fail
+        tool_say(CLUSTER_RECOVERY_TEXT "\n\n%s\n", json_text(result, "recovery_key"));
     setup.mount = json_text(result, "mount");
     if (invites_one_host(call) || (sets_host_up(call) && has_other_volume(setup.mount)))
         host_services_keep_console_off(&setup);
@@ -211,8 +213,8 @@ static const struct cli_command init_command = {
              "prints the command for the other hosts. The console listens on port 7443 of all "
              "addresses. No network device is changed. For a further volume, omit --node.",
     .examples = "lunvm cluster init /dev/mapper/mpatha --node h1 --node h2 --node h3\n",
-    .options = {cluster_init_options, cluster_mount_options, own_options, cluster_common_options,
-                tool_outcome_options},
+    .options = {cluster_init_options, cluster_unlock_options, cluster_mount_options, own_options,
+                cluster_common_options, tool_outcome_options},
     .run = run,
     .id = CLUSTER_INIT,
 };
@@ -226,7 +228,8 @@ static const struct cli_command join_command = {
              "that mounts the volume prints a login for the console, and the last one enables high "
              "availability.",
     .examples = "lunvm cluster join lunfs1-...\n",
-    .options = {cluster_mount_options, own_options, cluster_common_options, tool_outcome_options},
+    .options = {cluster_unlock_options, cluster_mount_options, own_options, cluster_common_options,
+                tool_outcome_options},
     .run = run,
     .id = CLUSTER_JOIN,
 };

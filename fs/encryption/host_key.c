@@ -23,6 +23,7 @@
 #define PURPOSE "lunfs host key" // part of the format
 
 enum { FILE_BYTES_MAX = 65536, METHOD_BYTES_MAX = 300, CLEVIS_MS = 20000 };
+enum { SHA256_DIGITS = 43, SHA1_DIGITS = 27 };
 
 void host_key_derive(struct host_key *key, const unsigned char volume_key[VOLUME_KEY_BYTES])
 {
@@ -41,17 +42,34 @@ static bool begins_with(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-// It becomes a mount option in fstab.
+// clevis 19 knows those of SHA-256 and SHA-1, in base64url.
+static bool is_thumbprint(const char *text)
+{
+    size_t length =
+        strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_");
+    return text[length] == '\0' && (length == SHA256_DIGITS || length == SHA1_DIGITS);
+}
+
+// It becomes a mount option in fstab. Without a thumbprint, whoever answers in the server's place
+// could later open the host's key.
 bool host_key_check_method(const char *method, struct text *why)
 {
-    if (strcmp(method, "file") == 0 || strcmp(method, "tpm") == 0 ||
-        ((begins_with(method, "http://") || begins_with(method, "https://")) &&
-         strlen(method) <= METHOD_BYTES_MAX && strpbrk(method, ", \t\r\n\"\\@") == NULL))
+    const char *mark = strchr(method, '#');
+    if (strcmp(method, "file") == 0 || strcmp(method, "tpm") == 0)
         return true;
-    text_add(why,
-             "invalid way to unlock '%.80s': use file, tpm or the URL of a Tang server (example: "
-             "http://tang.example.com)",
-             method);
+    if (!(begins_with(method, "http://") || begins_with(method, "https://")) ||
+        strlen(method) > METHOD_BYTES_MAX || strpbrk(method, ", \t\r\n\"\\@") != NULL)
+        text_add(why,
+                 "invalid way to unlock '%.80s': use file, tpm or the URL of a Tang server "
+                 "(example: http://tang.example.com#THUMBPRINT)",
+                 method);
+    else if (mark == NULL || !is_thumbprint(mark + 1))
+        text_add(why,
+                 "the Tang server's URL '%.80s' needs # and the thumbprint of its key at its end: "
+                 "tang-show-keys prints that on the server",
+                 method);
+    else
+        return true;
     return false;
 }
 
@@ -123,7 +141,6 @@ int host_key_open_folder(struct text *why)
     return folder;
 }
 
-// With -y clevis trusts whatever key the server shows, even if it is given a thumbprint.
 static bool seal(const struct host_key *key, const char *method, char **sealed, struct text *why)
 {
     CLEANUP_JSON struct json_object *settings = json_object_new_object();
@@ -131,14 +148,13 @@ static bool seal(const struct host_key *key, const char *method, char **sealed, 
     bool is_tpm = strcmp(method, "tpm") == 0;
     text_copy(url, sizeof(url), method);
     strsep(&thumbprint, "#");
-    if (!is_tpm)
+    if (!is_tpm) {
         json_add_text(settings, "url", url);
-    if (thumbprint != NULL)
         json_add_text(settings, "thp", thumbprint);
+    }
     return secret_tool_run(
         CHILD_ARGUMENTS("clevis", "encrypt", is_tpm ? "tpm2" : "tang",
-                        json_object_to_json_string(settings),
-                        is_tpm || thumbprint != NULL ? NULL : "-y"),
+                        json_object_to_json_string(settings)),
         (struct secret_io){.input = key->digits, .output = sealed, .limit_ms = CLEVIS_MS}, why);
 }
 

@@ -28,7 +28,7 @@ static inline void host_key_wipe(struct host_key *key)
 
 void host_key_derive(struct host_key *key, const unsigned char volume_key[VOLUME_KEY_BYTES]);
 
-// A method is "file", "tpm", or a Tang server's URL, perhaps with "#" and its key's thumbprint.
+// A method is "file", "tpm", or a Tang server's URL with "#" and its key's thumbprint.
 bool host_key_check_method(const char *method, struct text *why);
 // Durably, and only after it has proved that the key can be read back.
 bool host_key_store(const struct host_key *key, const char *id, const char *method,

@@ -56,9 +56,8 @@ const struct cli_option cluster_unlock_options[] = {
     {.name = "unlock",
      .value = "file|tpm|URL",
      .help = "How this host keeps the key of an encrypted volume",
-     .details =
-         "In a file, sealed by its TPM, or bound to the Tang server at URL, to which "
-         "#THUMBPRINT may be added. The default is file, and for a join what init was given."},
+     .details = "In a file, sealed by its TPM, or bound to the Tang server at URL, which ends in "
+                "#THUMBPRINT. The default is file, and for a join what init was given."},
     {.name = "key-file",
      .value = "FILE",
      .help = "Read the recovery key or passphrase from FILE, or with - from standard input",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/escape.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -285,8 +286,11 @@ static bool is_in_cluster(void)
 
 static struct json_object *ask_hosts(const void *id)
 {
-    TEXT(ignored, 1); // the caller is told that the answer is unknown
-    return host_step_run_everywhere("vouch", id, &ignored) ? json_object_new_object() : NULL;
+    struct json_object *answer = json_object_new_object();
+    TEXT(why, STORE_PROBLEM_BYTES);
+    json_add_flag(answer, "vouch", host_step_run_everywhere("vouch", id, &why));
+    json_add_text(answer, "why", why.bytes);
+    return answer;
 }
 
 // This host may have missed the token's revocation. Its corosync may have stopped since the copy.
@@ -294,8 +298,11 @@ static bool may_use_copy(struct json_object *copy, const char *id)
 {
     if (!json_flag(copy, "is_of_cluster") && !is_in_cluster())
         return true;
-    CLEANUP_JSON struct json_object *consent = background_run(ask_hosts, id, ASK_MS);
-    return consent != NULL;
+    CLEANUP_JSON struct json_object *answer = background_run(ask_hosts, id, ASK_MS);
+    if (!json_flag(answer, "vouch"))
+        escape_fprintf(stderr, "token %s is refused while the settings are out of reach: %s\n", id,
+                       json_text_or(answer, "why", "the other hosts have not answered in time"));
+    return json_flag(answer, "vouch");
 }
 
 bool token_find(struct caller *caller)

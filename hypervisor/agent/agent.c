@@ -517,11 +517,12 @@ static int run_identified(struct agent *agent, int (*run)(struct agent *agent))
 {
     TEXT(why, AGENT_WHY_BYTES);
     bool may_wait = run == start || run == agent_stop || run == migrate_to;
+    bool is_pacemakers = *agent_parameter("CRM_meta_on_node") != '\0';
+    if (is_pacemakers && (run == start || (run == monitor && !is_recurring())))
+        agent_keep_pace();
     if (run != succeed && !identify_vm(agent, &why))
         return agent_fail(OCF_ERROR, "cannot learn the VM's ID: %s", why.bytes);
-    return may_wait && *agent_parameter("CRM_meta_on_node") != '\0'
-               ? agent_run_in_worker(agent, run, run == start)
-               : run(agent);
+    return may_wait && is_pacemakers ? agent_run_in_worker(agent, run, run == start) : run(agent);
 }
 
 int agent_run(const char *action)

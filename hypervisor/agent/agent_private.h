@@ -65,6 +65,11 @@ bool agent_end_worker(const struct agent *agent);
 // Ends the wait of what starts after the VM, given how its start has ended.
 void agent_release_followers(const struct agent *agent, int status);
 
+// agent_pace.c
+// For an action that Pacemaker sends for many VMs at once. Waits while its daemons on this host are
+// busy: at most 10 s, and an eighth of the action's time-out.
+void agent_keep_pace(void);
+
 // agent_stop.c
 int agent_stop(struct agent *agent);
 // Records that the VM has ended and is to stay off, unless it has been started meanwhile. In a

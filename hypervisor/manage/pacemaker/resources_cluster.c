@@ -27,14 +27,10 @@ static const struct pair required_options[] = {
 
 // An administrator's values of these are kept.
 static const struct pair default_options[] = {
-    {"concurrent-fencing", "true"},
-    {"stonith-max-attempts", "INFINITY"},
-    {"migration-limit", "2"},
+    {"concurrent-fencing", "true"}, {"stonith-max-attempts", "INFINITY"}, {"migration-limit", "2"},
     {"load-threshold", "1000%"},    // by default, a busy host restarts only one VM at a time
     {"cluster-ipc-limit", "10000"}, // a daemon that is more events behind is disconnected
-    // Every host records each result, and serves no client while results are queued. By default a
-    // host runs two actions for each core, and such a queue gets the daemons of all hosts killed.
-    {"batch-limit", "8"},
+    {"batch-limit", "8"},           // bounds the queue of results (agent_pace.c)
 };
 
 // The time-out outlasts the network-grace of two nodes. A longer lease needs several attempts.

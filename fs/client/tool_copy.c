@@ -11,6 +11,7 @@
 #include "fs/client/tool_change.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
+#include "fs/format/lun_identity.h"
 #include "fs/format/lun_stamp.h"
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_file.h"
@@ -214,6 +215,7 @@ static int separate(struct tool_change *change, struct geometry *geometry, struc
     for (uint32_t i = 0; i < geometry->further_lun_count && result == 0; i++)
         result = geometry_lun_is_indirect(geometry, i) ? 0 : rename_lun(separation, geometry, i);
     format_uuid_make(geometry->uuid, random);
+    lun_identity_forget(geometry);
     return result;
 }
 

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "dlm/dlm.h"
 #include "fs/admin/damage.h"
+#include "fs/admin/own_lun.h"
 #include "fs/cache/cache.h"
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/solo.h"
@@ -205,6 +206,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
         json_add_number(result, "lease_left_ms", lease > now ? (lease - now) / 1000000 : 0);
     json_add_flag(result, "has_volatile_cache", volume->device->has_volatile_cache);
     json_add_flag(result, "is_copy", source->is_copy);
+    json_add_flag(result, "is_unadopted", own_lun_is_unadopted(source->own_lun));
     status_stack_add_all(result, source);
     add_counters(source, result);
     add_lock_counters(source, result);
@@ -289,6 +291,7 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
     if (source->cluster != NULL)
         status_stack_add_warnings(result, source);
     add_needs_fsck(source, result);
+    json_add_flag(result, "is_unadopted", own_lun_is_unadopted(source->own_lun));
     add_lost_data(source, result);
     json_object_object_add(result, "nodes", nodes);
     fenced_json_add(result, status.fenced, status.fenced_count);
@@ -721,6 +724,7 @@ static const struct {
     {"io-control", status_io_control, NEEDS_VOLUME},
     {"io-control-set", status_io_control_set, NEEDS_WRITABLE},
     {"label", handle_label, NEEDS_WRITABLE},
+    {"adopt", status_adopt, NEEDS_WRITABLE},
     {"grow", handle_grow, NEEDS_WRITABLE},
     {"slots", handle_slots, NEEDS_WRITABLE},
     {"superblocks-add", handle_superblocks_add, NEEDS_WRITABLE},

@@ -9,7 +9,7 @@
 //   export-create, export-delete, export-list (fs/control/status_export.h),
 //   quota-state, quota-switch, quota-report, quota-show, quota-set (fs/control/status_quota.h),
 //   events, event-post (fs/control/status_events.h),
-//   remount (fs/control/status_remount.h)
+//   remount (fs/control/status_remount.h), adopt (fs/control/status_change.h)
 #pragma once
 
 #include "base/runtime/coroutine.h"
@@ -27,6 +27,7 @@ struct guard_luns;
 struct json_object;
 struct log_daemon;
 struct lun_map;
+struct own_lun;
 struct scrubber;
 struct solo;
 struct status_queries;
@@ -39,6 +40,7 @@ struct status_source {
     const struct device_stack *stack; // of `device`
     const struct guard_luns *luns;    // behind `device`
     bool is_copy;                     // fs/daemon/worker_stamps.h
+    struct own_lun *own_lun;          // NULL once the volume stops
     const struct lun_map *lun_map;    // all of them, with their meters
     struct mount_options options;     // as of the last remount
     struct log_daemon *log;

@@ -9,12 +9,14 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/admin/own_lun.h"
 #include "fs/admin/slots.h"
 #include "fs/admin/volume_change.h"
 #include "fs/admin/volume_features.h"
 #include "fs/admin/volume_slots.h"
 #include "fs/admin/volume_spread.h"
 #include "fs/allocator/allocator_discard.h"
+#include "fs/control/status.h"
 #include "fs/control/status_volume.h"
 #include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
@@ -43,6 +45,15 @@ int status_change_label(struct volume *volume, struct json_object *arguments,
     }
     int error = volume_change_label(volume, json_object_get_string(label), &sentence);
     return explain(result, error, &sentence, why);
+}
+
+int status_adopt(struct status_source *source, struct json_object *, struct json_object *result,
+                 const char **why)
+{
+    TEXT(sentence, 1);
+    bool is_needed = own_lun_is_unadopted(source->own_lun);
+    json_add_flag(result, "changed", is_needed);
+    return is_needed ? explain(result, own_lun_adopt(source->own_lun), &sentence, why) : 0;
 }
 
 int status_replace(struct volume *volume, struct json_object *arguments, struct json_object *result,

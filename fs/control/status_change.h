@@ -4,6 +4,7 @@
 #pragma once
 
 struct json_object;
+struct status_source;
 struct volume;
 
 // {"label"}
@@ -29,3 +30,6 @@ int status_trim(struct volume *volume, struct json_object *arguments, struct jso
 // has changed, and {"waits_for": its name, "sees_bytes"} comes too.
 int status_change_size(struct volume *volume, struct json_object *arguments,
                        struct json_object *result, const char **why);
+// Makes the LUN of a copy the volume's own; "changed" is false if it was that already.
+int status_adopt(struct status_source *source, struct json_object *arguments,
+                 struct json_object *result, const char **why);

@@ -13,6 +13,7 @@
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/runtime/errand.h"
+#include "fs/admin/own_lun.h"
 #include "fs/cluster/cluster.h"
 #include "fs/control/long_waits.h"
 #include "fs/control/status.h"
@@ -181,6 +182,8 @@ static char *answer_abilities(struct status_source *source, struct status_querie
     struct json_object *answer = json_object_new_object();
     (void)queries;
     json_object_object_add(answer, "abilities", abilities_list());
+    json_add_flag(answer, "has_own_lun",
+                  source->own_lun != NULL && !own_lun_is_unadopted(source->own_lun));
     return to_text(source, answer);
 }
 
@@ -204,7 +207,7 @@ static const struct {
     {"history", answer_history}, {"exported", answer_exported}, {"abilities", answer_abilities},
     {"freeing", answer_freeing},
 };
-enum { QUESTION_EXPORTED = 4, QUESTION_FREEING = 6 };
+enum { QUESTION_EXPORTED = 4, QUESTION_ABILITIES = 5, QUESTION_FREEING = 6 };
 enum { QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
 _Static_assert((int)QUESTION_COUNT <= (int)QUERY_QUESTIONS_MAX, "too many questions");
 
@@ -364,6 +367,27 @@ int status_query_freeing(struct status_source *source, struct json_object *argum
     space_query_count_freeing(source->volume, ~counted_slots, &sum);
     space_query_add_freeing(result, &sum);
     return 0;
+}
+
+bool status_query_has_own_lun(void *context)
+{
+    struct status_source *source = context;
+    struct dlm_node members[DLM_NODES_MAX];
+    CLEANUP_JSON struct json_object *view = result_of(source, "nodes");
+    uint32_t count = list_members(view, members);
+    bool has_it = false;
+    if (count < 2)
+        return false;
+    struct query_round *round =
+        query_exchange_ask(source->queries->exchange, QUESTION_ABILITIES, members, count);
+    for (uint32_t i = 1; i < count && !has_it; i++) {
+        const struct query_reply *reply = query_round_find(round, members[i]);
+        CLEANUP_JSON struct json_object *answer =
+            reply != NULL && reply->error == 0 ? json_tokener_parse(reply->text) : NULL;
+        has_it = json_flag(answer, "has_own_lun");
+    }
+    query_round_release(round);
+    return has_it;
 }
 
 // --- whether another node still has an export (rule 80)

@@ -32,3 +32,5 @@ int status_query(struct status_source *source, struct json_object *arguments,
 // The control command `freeing`: what is still to be freed on the whole volume (space_query.h).
 int status_query_freeing(struct status_source *source, struct json_object *arguments,
                          struct json_object *result, const char **why);
+// The `ask_others` of own_lun_config; `context` is a struct status_source.
+bool status_query_has_own_lun(void *context);

@@ -23,6 +23,7 @@
 #include "base/sabotage.h"
 #include "base/text.h"
 #include "fs/admin/io_control.h"
+#include "fs/admin/own_lun.h"
 #include "fs/admin/scrubber.h"
 #include "fs/admin/volume_luns.h"
 #include "fs/admin/volume_start.h"
@@ -647,6 +648,9 @@ static void start_control(struct worker *worker)
                            : NULL,
     };
     wait_queue_init(&worker->status.restored);
+    worker->status.own_lun =
+        own_lun_new(&(struct own_lun_config){worker->volume, lun_map_first(worker->status.lun_map),
+                                             status_query_has_own_lun, &worker->status});
     int result = control_server_start(
         &(struct control_server_config){
             .environment = worker->environment,
@@ -702,6 +706,7 @@ static int start(struct worker *worker)
     if (result != 0)
         return result;
     finish_orphans(worker);
+    own_lun_start(worker->status.own_lun);
     result = volume_check(worker->volume);
     if (result == 0)
         result = start_fuse(worker);
@@ -843,6 +848,8 @@ static void live(void *argument)
         report_failure(worker, result);
     long_waits_free(long_waits);
     control_server_free(worker->control);
+    own_lun_free(worker->status.own_lun);
+    worker->status.own_lun = NULL;
     status_queries_stop(&worker->status);
     if (worker->volume != NULL) {
         leave(worker);

@@ -226,6 +226,15 @@ static void check_damage(const struct host_facts *host, const struct volume_fact
                  json_text(volume->answers, "device"));
 }
 
+static void check_adopted(const struct host_facts *, const struct volume_facts *volume)
+{
+    if (!json_flag(volume_facts_answer(volume, "info"), "is_unadopted"))
+        return;
+    check_finding(CHECK_ERROR,
+                  "the volume is mounted from a copy of its LUN, so its jobs do not run");
+    check_remedy("If the copy replaces the original, run `lunfs adopt %s`.", volume->directory);
+}
+
 static void check_unreadable(const struct host_facts *host, const struct volume_facts *volume)
 {
     struct json_object *nodes = volume_facts_answer(volume, "nodes");
@@ -257,6 +266,7 @@ const struct check space_checks[] = {
     {"space.fragmented", "No disk would gain much from lunfs defrag",
      FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_fragmented},
     {"space.damage", "The volume is not marked as damaged", FOR_VOLUME | NEEDS_INFO, check_damage},
+    {"space.adopted", "The volume is on its own LUN", FOR_MOUNT | NEEDS_INFO, check_adopted},
     {"space.unreadable", "This host has met no unreadable data", FOR_MOUNT | NEEDS_NODES,
      check_unreadable},
     {0},

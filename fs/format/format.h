@@ -152,9 +152,11 @@ enum {
 enum {
     FEATURE_COMPAT_SPREAD_COPIES = 1u << 0,       // superblock copies in groups (spread_copies.h)
     FEATURE_COMPAT_SHARED_MAPS_ALLOWED = 1u << 1, // a clone may set FEATURE_INCOMPAT_SHARED_MAPS
+    FEATURE_COMPAT_LUN_IDENTITY = 1u << 2,        // device_id names the LUN (lun_identity.h)
 };
 #define FEATURE_COMPAT_KNOWN                                                                       \
-    ((uint64_t)FEATURE_COMPAT_SPREAD_COPIES | (uint64_t)FEATURE_COMPAT_SHARED_MAPS_ALLOWED)
+    ((uint64_t)FEATURE_COMPAT_SPREAD_COPIES | (uint64_t)FEATURE_COMPAT_SHARED_MAPS_ALLOWED |       \
+     (uint64_t)FEATURE_COMPAT_LUN_IDENTITY)
 
 enum {
     SUPERBLOCK_STATE_NEEDS_FSCK = 1u << 0, // a repair was cut off: the volume is not mounted
@@ -163,7 +165,7 @@ enum {
 };
 
 struct device_entry_disk {
-    uint8_t device_id[16];   // 0   random, made when the LUN joined the volume
+    uint8_t device_id[16];   // 0   random, or see FEATURE_COMPAT_LUN_IDENTITY
     le64_t start_block;      // 16  first volume address on this LUN
     le64_t block_count;      // 24  0: entry unused
     le32_t stripe_lun_count; // 32  this one and those behind it; 0: not striped

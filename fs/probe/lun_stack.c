@@ -197,35 +197,74 @@ bool lun_stack_is_guest_disk(const char *name)
 static const char *const wwid_attributes[] = {"device/wwid", "wwid", "../device/wwid", "../wwid",
                                               NULL};
 
-// A map may have several LUNs below it, in any order. The lowest WWID stands for them.
-static void find_lowest_wwid(const char *name, char lowest[VALUE_BYTES])
+static void name_file(const struct stat *status, char value[VALUE_BYTES])
 {
-    char wwid[VALUE_BYTES], path[PATH_MAX];
+    snprintf(value, VALUE_BYTES, "inode %llu", (unsigned long long)status->st_ino);
+}
+
+static bool name_disk(const char *name, char value[VALUE_BYTES])
+{
+    struct stat backing;
     for (const char *const *attribute = wwid_attributes; *attribute != NULL; attribute++) {
-        if (read_attribute(name, *attribute, wwid) && (*lowest == '\0' || strcmp(wwid, lowest) < 0))
-            text_copy(lowest, VALUE_BYTES, wwid);
+        if (read_attribute(name, *attribute, value))
+            return true;
     }
+    if (!read_attribute(name, "loop/backing_file", value) &&
+        !read_attribute(name, "../loop/backing_file", value)) // a virtio disk has no WWID
+        return read_attribute(name, "serial", value) || read_attribute(name, "../serial", value);
+    if (stat(value, &backing) != 0)
+        return false;
+    name_file(&backing, value);
+    return true;
+}
+
+struct lun_names {
+    char lowest[VALUE_BYTES];  // stands for all LUNs below a map, which come in any order
+    char logical[VALUE_BYTES]; // the UUID of the uppermost logical volume
+};
+
+static void find_names(const char *name, struct lun_names *names)
+{
+    char value[VALUE_BYTES], path[PATH_MAX];
+    if (name_disk(name, value) && (*names->lowest == '\0' || strcmp(value, names->lowest) < 0))
+        text_copy(names->lowest, VALUE_BYTES, value);
+    if (*names->logical == '\0' && read_attribute(name, "dm/uuid", value) &&
+        strncmp(value, "LVM-", strlen("LVM-")) == 0)
+        text_copy(names->logical, VALUE_BYTES, value);
     snprintf(path, sizeof(path), "/sys/class/block/%s/slaves", name);
     DIR *slaves = opendir(path);
     for (const struct dirent *entry; slaves != NULL && (entry = readdir(slaves)) != NULL;) {
         if (entry->d_name[0] != '.')
-            find_lowest_wwid(entry->d_name, lowest);
+            find_names(entry->d_name, names);
     }
     if (slaves != NULL)
         closedir(slaves);
 }
 
+static void identify(const struct stat *status, struct text *identity)
+{
+    char name[LUN_NAME_BYTES];
+    struct lun_names names = {};
+    if (S_ISBLK(status->st_mode) && lun_stack_name(status->st_rdev, name))
+        find_names(name, &names);
+    else if (S_ISREG(status->st_mode))
+        name_file(status, names.lowest);
+    if (*names.lowest != '\0')
+        text_add(identity, "%s%s", names.lowest, names.logical);
+}
+
 void lun_stack_identify(const char *path, struct text *identity)
 {
-    char name[LUN_NAME_BYTES], value[VALUE_BYTES] = "";
     struct stat status;
-    bool is_device = lun_stack_name(lun_stack_number(path), name);
-    if (is_device && !read_attribute(name, "loop/backing_file", value)) {
-        find_lowest_wwid(name, value);
-        text_add(identity, "%s", value);
-    } else if (stat(is_device ? value : path, &status) == 0 && S_ISREG(status.st_mode)) {
-        text_add(identity, "inode %llu", (unsigned long long)status.st_ino);
-    }
+    if (stat(path, &status) == 0)
+        identify(&status, identity);
+}
+
+void lun_stack_identify_open(int descriptor, struct text *identity)
+{
+    struct stat status;
+    if (fstat(descriptor, &status) == 0)
+        identify(&status, identity);
 }
 
 bool lun_stack_is_same_lun(const char *name, const char *other)

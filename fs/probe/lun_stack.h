@@ -33,8 +33,9 @@ bool lun_stack_is_unsettled(const char *name);
 // export's device, a loop device on a file of a mounted volume, or built on one of those. Every
 // search of the host's devices asks this.
 bool lun_stack_is_guest_disk(const char *name);
-// Adds what tells the LUN at `path` from a copy of it, alike on all hosts: its WWID, or the number
-// of a file's inode. Nothing if it has neither.
+// Adds what tells the LUN at `path` from a copy of it, alike on all hosts: its WWID or serial
+// number with the UUID of a logical volume, or the number of a file's inode. Nothing without any.
 void lun_stack_identify(const char *path, struct text *identity);
+void lun_stack_identify_open(int descriptor, struct text *identity);
 // Whether both devices are known to be paths to the same storage.
 bool lun_stack_is_same_lun(const char *name, const char *other);

@@ -83,6 +83,7 @@ static void interpret(struct json_object *answer, struct mount_health *health)
         text_copy(health->reason, sizeof(health->reason),
                   json_object_get_string(json_object_array_get_idx(why, 0)));
     health->needs_fsck = json_flag(answer, "needs_fsck");
+    health->is_unadopted = json_flag(answer, "is_unadopted");
     health->has_lost_data = json_count(answer, "unreadable_data") > 0;
     health->is_fully_responsive = health->state == MOUNT_RUNNING && all_respond;
 }

@@ -27,6 +27,7 @@ enum { MOUNT_REASON_BYTES = 256 };
 struct mount_health {
     enum mount_state state;
     bool needs_fsck;
+    bool is_unadopted;               // mounted from a copy of its LUN (rule 150)
     bool has_lost_data;              // the answer to "nodes" lists it
     bool is_replaced;                // joining, and other nodes may have taken its disks meanwhile
     bool is_fully_responsive;        // running, and no node is stalled or being recovered

@@ -97,6 +97,7 @@ static bool ask_home(const struct tool_target *volume, struct replicated_home *h
     }
     text_copy(home->uuid, sizeof(home->uuid), json_text(info, "uuid"));
     home->is_copy = json_flag(info, "is_copy");
+    home->is_unadopted = json_flag(info, "is_unadopted");
     return true;
 }
 
@@ -104,7 +105,7 @@ static void mark_if_copied(struct json_object *record, const struct replicated_h
 {
     const char *uuid = json_text(record, "volume");
     json_object_object_del(record, "copied");
-    if (uuid[0] != '\0' ? strcmp(uuid, home->uuid) != 0 : home->is_copy)
+    if (home->is_unadopted || (uuid[0] != '\0' ? strcmp(uuid, home->uuid) != 0 : home->is_copy))
         json_add_flag(record, "copied", true);
 }
 
@@ -452,7 +453,10 @@ bool replicated_check_own(const struct replicated *replicated)
     return !replicated_is_copied(replicated->record) ||
            replicated_refuse(replicated,
                              "this volume is a copy, and the replication belongs to the "
-                             "original; `lunfs replicate remove` forgets it here");
+                             "original; %s",
+                             replicated->home.is_unadopted
+                                 ? "see `lunfs adopt --help`"
+                                 : "`lunfs replicate remove` forgets it here");
 }
 
 void replicated_set(struct replicated *replicated, const char *name, const char *text)

@@ -44,6 +44,7 @@ struct replicated_home {
     char uuid[40];
     bool
         is_copy; // so that a record of an earlier release, which names no volume, is the original's
+    bool is_unadopted; // so that all records are
 };
 
 struct replicated {

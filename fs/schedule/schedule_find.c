@@ -96,6 +96,8 @@ enum schedule_place schedule_locate(struct schedule *schedule, bool is_thorough,
     TEXT(ignored, 1); // the result says that it is lost
     schedule_add_path(schedule, &recorded);
     text_copy(path, PATH_MAX, recorded.bytes);
+    if (schedule->is_unadopted)
+        return SCHEDULE_COPIED;
     if (!tool_locate_read(schedule->record, &id) || is_at(path, &id))
         return SCHEDULE_PRESENT;
     if (schedule_is_copied(schedule))

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/schedule/schedule_store.h"
+#include "fs/protocol/mount_health.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -231,9 +232,18 @@ static bool visit_folder(const struct visit *visit, struct schedule *schedule)
 
 bool schedule_visit_own(const char *mount, schedule_visitor *visit, void *context, struct text *why)
 {
+    struct mount_health health = {.state = MOUNT_RUNNING};
     SCHEDULE(schedule);
-    return schedule_open(&schedule, mount, false, false, why) &&
-           visit_folder(&(struct visit){visit, context, .why = why}, &schedule);
+    if (!schedule_open(&schedule, mount, false, false, why))
+        return false;
+    if (schedule.folder.fd >= 0)
+        mount_health_read(mount, &health);
+    if (health.state == MOUNT_JOINING) {
+        text_add(why, "%s: its daemon does not answer", mount);
+        return false;
+    }
+    schedule.is_unadopted = health.is_unadopted;
+    return visit_folder(&(struct visit){visit, context, .why = why}, &schedule);
 }
 
 // A record that moves meanwhile is missed on both volumes, so the home is listed again at the end.
@@ -253,6 +263,7 @@ bool schedule_visit_store(const char *mount, schedule_visitor *visit, void *cont
     mount_type_list_volumes(&all.volumes);
     for (size_t i = 0; i < store.count + (store.count > 1) && is_whole; i++) {
         const struct store_volume *volume = &store.volumes[i % store.count];
+        schedule.is_unadopted = volume->is_on_other_lun;
         is_whole = !store_volume_counts(volume, &schedule_records) ||
                    (schedule_open(&schedule, volume->mount, true, false, why) &&
                     visit_folder(&all, &schedule));

@@ -32,7 +32,8 @@ struct json_object;
 struct schedule {
     char mount[PATH_MAX]; // of the volume that has the record
     bool is_in_store;
-    bool is_on_copy; // the store is that of a copy of a volume (rule 105)
+    bool is_on_copy;   // the store is that of a copy of a volume (rule 105)
+    bool is_unadopted; // in a visit: `mount` is a copy of its LUN (rule 150)
     char folder_path[PATH_MAX];
     struct tool_directory folder; // not open if there is none
     char key[RECORD_KEY_BYTES];

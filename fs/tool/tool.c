@@ -20,6 +20,7 @@ extern const struct cli_command tool_freeze_command;
 extern const struct cli_command tool_encryption_command;
 extern const struct cli_command tool_grow_command;
 extern const struct cli_command tool_image_command;
+extern const struct cli_command tool_adopt_command;
 extern const struct cli_command tool_health_command;
 extern const struct cli_command tool_holders_command;
 extern const struct cli_command tool_info_command;
@@ -89,6 +90,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_trim_command,
     &tool_label_command,
     &tool_uuid_command,
+    &tool_adopt_command,
     &tool_superblocks_command,
     &tool_upgrade_command,
     &tool_protect_command,

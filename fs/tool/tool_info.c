@@ -129,6 +129,8 @@ static int run_info(const struct cli_call *call)
         print_mount(info);
     else
         print_line("mounted at", "not on this node");
+    if (json_flag(info, "is_unadopted"))
+        puts("this is a copy of the volume's LUN, so its jobs do not run: see lunfs adopt --help");
     tool_print_needs_fsck(info);
     json_object_put(info);
     return TOOL_EXIT_OK;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs uuid: shows a volume's UUID; --new gives a copy of a volume an identity of its own. What
 // stands in blocks is the format_id, which never changes (rule 7), so this writes only the
-// superblock and the LUNs' labels.
+// superblock and the LUNs' labels. lunfs adopt gives the copy its original's identity instead.
 #include <stdio.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/client/tool_copy.h"
@@ -53,4 +54,35 @@ const struct cli_command tool_uuid_command = {
                 "lunfs uuid --new /dev/mapper/lun0-snapshot\n",
     .options = {uuid_options, cli_json_options},
     .run = run_uuid,
+};
+
+static int run_adopt(const struct cli_call *call)
+{
+    struct tool_target target;
+    TEXT(why, 512);
+    if (!tool_target_find(call->operands[0], &target, &why))
+        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    if (!target.is_mounted)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s is not mounted on this host; mount it first",
+                         target.name);
+    struct json_object *result = tool_target_follow(&target, "adopt", NULL);
+    if (result == NULL)
+        return TOOL_EXIT_FAILURE;
+    return tool_report(call, result,
+                       json_flag(result, "changed")
+                           ? "%s has taken the place of its original, and its jobs run again"
+                           : "%s is on its own LUN already",
+                       target.name);
+}
+
+const struct cli_command tool_adopt_command = {
+    .name = "adopt",
+    .operands = "MOUNT",
+    .summary = "Let a copy of a LUN take the place of its original",
+    .notes = "A volume that is mounted from another LUN than its own runs none of its jobs. Adopt "
+             "it if the original is lost or out of use. A copy for tests, or one that is used "
+             "beside its original, needs `lunfs uuid --new` instead.",
+    .examples = "lunfs adopt /vm\n",
+    .options = {cli_json_options},
+    .run = run_adopt,
 };

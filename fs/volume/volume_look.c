@@ -63,6 +63,7 @@ static bool has_named_luns(const struct volume *volume, const struct geometry *n
 void volume_adopt(struct volume *volume, const struct geometry *now)
 {
     memcpy(volume->geometry.label, now->label, sizeof(now->label));
+    memcpy(volume->geometry.device_id, now->device_id, sizeof(now->device_id));
     volume->geometry.feature_compat = now->feature_compat;
     volume->geometry.feature_incompat |=
         now->feature_incompat & (FEATURE_INCOMPAT_BORROWING | FEATURE_INCOMPAT_SHARED_MAPS);

@@ -97,7 +97,8 @@ bool record_find_in(struct record *record, const struct store *store,
          !record_open_on(record, store->home->mount, kind, name, false, why)))
         return false;
     text_copy(record->store_id, sizeof(record->store_id), store->sign.store);
-    record->is_on_copy = store->is_on_copy;
+    const struct store_volume *volume = store_find_volume(store, record->volume);
+    record->is_on_copy = store->is_on_copy || (volume != NULL && volume->is_on_other_lun);
     return true;
 }
 

@@ -7,6 +7,8 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/json.h"
+#include "fs/protocol/control_client.h"
+#include "fs/protocol/run_lock.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/archive.h"
 #include "hypervisor/store/home.h"
@@ -104,11 +106,30 @@ static const struct store_volume *open_copy(struct store *store, const char *mou
     const struct store_volume *volume = store_need_volume(store, mount, why);
     if (volume == NULL || !store_check_all_usable(store, why))
         return NULL;
-    if (!volume->is_copy)
-        text_fail(why, CODE_SETTINGS,
-                  "%s has no settings of another volume: it is no copy, or has been adopted",
-                  volume->mount);
-    return volume->is_copy ? volume : NULL;
+    if (volume->is_copy || volume->is_on_other_lun)
+        return volume;
+    text_fail(why, CODE_SETTINGS,
+              "%s has no settings of another volume: it is no copy, or has been adopted",
+              volume->mount);
+    return NULL;
+}
+
+// The last step, because it lets the jobs run.
+static bool adopt_lun(const struct store_volume *copy, struct text *why)
+{
+    CLEANUP_JSON struct json_object *result = NULL;
+    char socket[RUN_PATH_BYTES];
+    uint8_t uuid[16] = {};
+    TEXT(cause, STORE_PROBLEM_BYTES);
+    if (!copy->is_on_other_lun)
+        return true;
+    (void)run_lock_find(copy->mount, uuid); // without it, the call fails
+    run_path(uuid, CONTROL_SOCKET_SUFFIX, socket);
+    if (control_client_call(socket, "adopt", NULL, &result, &cause) == 0)
+        return true;
+    text_fail(why, CODE_VOLUME_UNAVAILABLE, "cannot adopt the LUN of %s: %s", copy->mount,
+              cause.bytes);
+    return false;
 }
 
 static bool check_original_gone(const struct store *store, const struct store_volume *copy,
@@ -160,10 +181,12 @@ bool store_adopt(const char *mount, store_adopter *prepare, void *context, struc
 {
     STORE(store);
     const struct store_volume *copy = open_copy(&store, mount, why);
+    if (copy != NULL && !copy->is_copy)
+        return adopt_lun(copy, why) && tell_others();
     return copy != NULL && check_original_gone(&store, copy, why) &&
            (!store_volume_is_signed(copy) ||
             prepare(context, copy->mount, copy->sign.volume, why)) &&
-           take_place(&store, copy, why) && tell_others();
+           take_place(&store, copy, why) && adopt_lun(copy, why) && tell_others();
 }
 
 static bool remove_sign(const struct store_volume *volume, struct text *why)
@@ -179,6 +202,13 @@ bool store_separate(const char *mount, store_adopter *prepare, void *context, st
     const struct store_volume *copy = open_copy(&store, mount, why);
     if (copy == NULL)
         return false;
+    if (copy->is_on_other_lun) {
+        text_fail(why, CODE_SETTINGS,
+                  "%s has the UUID of its original; unmount it on all hosts, run `lunfs uuid "
+                  "--new` on its device, and mount it again",
+                  copy->mount);
+        return false;
+    }
     if (store.is_on_copy && store.home != NULL && store.home != copy) {
         text_fail(why, CODE_SETTINGS, "the users are on %s; separate that copy first",
                   store.home->mount);

@@ -69,7 +69,7 @@ bool store_volume_is_signed(const struct store_volume *volume)
 
 bool store_volume_is_unadopted(const struct store_volume *volume)
 {
-    return volume->is_copy && !store_volume_is_signed(volume);
+    return volume->is_on_other_lun || (volume->is_copy && !store_volume_is_signed(volume));
 }
 
 bool store_volume_names_itself(const struct store_volume *volume)
@@ -105,6 +105,7 @@ static bool examine(struct store_volume *volume, struct text *why)
     if (health.state != MOUNT_RUNNING || text.length == 0)
         return refuse_volume(
             volume, health.reason[0] != '\0' ? health.reason : mount_state_name(health.state), why);
+    volume->is_on_other_lun = health.is_unadopted;
     if (!sign_read(volume->mount, &volume->sign, why))
         return false;
     if (!store_volume_is_signed(volume) && !store_ask(volume, &facts))
@@ -333,6 +334,7 @@ bool store_open(struct store *store, struct text *why)
     if (!(latest != NULL ? follow_sign(store, why) : choose_home(store, why)))
         return false;
     put_home_first(store);
+    store->is_on_copy |= store->home->is_on_other_lun;
     return true;
 }
 
@@ -354,11 +356,19 @@ enum store_state store_open_with_condition(struct store *store, struct text *sen
         const char *mount = store->volumes[i].mount;
         if (!store_volume_is_unadopted(&store->volumes[i]))
             continue;
-        text_fail(sentence, CODE_SETTINGS_COPY,
-                  "the backup jobs and recovery plans of %s are not carried out, because `lunfs "
-                  "uuid --new` has marked it as a copy; if it is in production, run `lunvm "
-                  "settings adopt %s`, and for a test copy add --separate",
-                  mount, mount);
+        if (store->volumes[i].is_on_other_lun)
+            text_fail(sentence, CODE_SETTINGS_COPY,
+                      "the jobs and recovery plans of %s are not carried out, because it is "
+                      "mounted from a copy of its LUN; if that replaces the original, run `lunvm "
+                      "settings adopt %s`",
+                      mount, mount);
+        else
+            text_fail(
+                sentence, CODE_SETTINGS_COPY,
+                "the backup jobs and recovery plans of %s are not carried out, because `lunfs "
+                "uuid --new` has marked it as a copy; if it is in production, run `lunvm "
+                "settings adopt %s`, and for a test copy add --separate",
+                mount, mount);
         return STORE_UNADOPTED;
     }
     if (store->is_on_copy) {

@@ -27,8 +27,9 @@ struct store_volume {
     char uuid[SIGN_UUID_BYTES];
     struct sign sign;
     enum store_role role;
-    bool is_copy;
-    int problem_code; // why it is unusable
+    bool is_copy;         // with a UUID of its own
+    bool is_on_other_lun; // a copy that still has its original's UUID, and so its role (rule 150)
+    int problem_code;     // why it is unusable
     char problem[STORE_PROBLEM_BYTES];
 };
 
@@ -37,7 +38,7 @@ struct store {
     size_t count;
     struct store_volume *home; // NULL: out of reach
     struct sign sign;          // the latest; empty before the first change
-    bool is_on_copy;           // this host has no original that knows of a store
+    bool is_on_copy;           // the home is a copy
 };
 
 void store_close(struct store *store);
@@ -53,7 +54,8 @@ bool store_volume_counts(const struct store_volume *volume, const struct record_
 // The member that suits best as the home, other than `except`; NULL if there is none.
 struct store_volume *store_find_best(const struct store *store, const struct store_volume *except);
 bool store_volume_is_signed(const struct store_volume *volume);
-// A copy with the settings of release 0.3.0, which may as well have been in production for years.
+// A copy that may as well be in production: it is on another LUN, or has the settings of release
+// 0.3.0.
 bool store_volume_is_unadopted(const struct store_volume *volume);
 // Whether it was the home when its sign was written.
 bool store_volume_names_itself(const struct store_volume *volume);

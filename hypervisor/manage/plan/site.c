@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_warning.h"
+#include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/failure.h"
 #include "hypervisor/manage/plan/members.h"
@@ -188,12 +189,21 @@ static bool check_own_volume(const struct site *site, const struct record *recor
     return false;
 }
 
+// A plan stays on its volume, which need not be the home (rule 150).
+static bool check_original(struct record *record, struct text *why)
+{
+    struct mount_health health;
+    mount_health_read(record->volume, &health);
+    record->is_on_copy |= health.is_unadopted;
+    return record_check_original(record, why);
+}
+
 bool site_take(struct site *site, struct text *why)
 {
     RECORD(record);
     bool is_taken =
-        find(site, &record, why) && record_check_original(&record, why) &&
-        lock(site, &record, why) && find(site, &record, why) && read_plan(site, &record, why) &&
+        find(site, &record, why) && check_original(&record, why) && lock(site, &record, why) &&
+        find(site, &record, why) && read_plan(site, &record, why) &&
         site_check_volume(site->plan, site->side, why) && check_own_volume(site, &record, why);
     if (is_taken)
         site_follow(site);
@@ -231,9 +241,10 @@ static bool open_on_volume(struct site *site, struct record *record, struct text
     store_open(&store, &ignored);
     const struct store_volume *volume =
         store_need_volume(&store, site->plan->sites[site->side].volume, why);
-    if (volume != NULL && volume->is_copy)
+    bool is_copy = volume != NULL && (volume->is_copy || volume->is_on_other_lun);
+    if (is_copy)
         store_explain_copy(volume->mount, why);
-    if (volume == NULL || volume->is_copy ||
+    if (volume == NULL || is_copy ||
         !record_open_on(record, volume->mount, &plan_records, site->name, true, why))
         return false;
     text_copy(site->folder, sizeof(site->folder), record->folder.path);

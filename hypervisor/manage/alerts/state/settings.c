@@ -77,20 +77,24 @@ struct json_object *settings_read_copy(void)
     return host_copy_pack(&copy);
 }
 
-// A host that has sent a volume's alerts before the upgrade continues, so that it can report that
-// the volume's jobs have stopped (rule 105).
+// A host that has sent a volume's alerts before the upgrade, or from another LUN, continues, so
+// that it can report that the volume's jobs have stopped (rules 105 and 150).
 static bool find_to_send(struct record *record, const struct host_copy *copy, struct text *why)
 {
     STORE(store);
     if (!find(record, why))
         return false;
-    if (copy->value == NULL || copy->store_id[0] != '\0' ||
-        (record->value != NULL && !record->is_on_copy))
+    if (copy->value == NULL ||
+        (!record->is_on_copy && (record->value != NULL || copy->store_id[0] != '\0')))
         return true;
     if (!store_open(&store, why))
         return false;
     const struct store_volume *volume = store_find_volume(&store, copy->volume);
-    if (volume == NULL || !store_volume_is_unadopted(volume))
+    if (volume == store.home && volume->is_on_other_lun && !volume->is_copy) {
+        record->is_on_copy = false;
+        return true;
+    }
+    if (volume == NULL || copy->store_id[0] != '\0' || !store_volume_is_unadopted(volume))
         return true;
     record->is_on_copy = false;
     record->store_id[0] = '\0';

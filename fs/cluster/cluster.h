@@ -103,7 +103,8 @@ int cluster_leave(struct cluster *cluster);
 void cluster_abandon(struct cluster *cluster);
 
 // An administrator vouches that a node is down, or wants one out. 0; -ENOENT: no such node, or no
-// fence under way against it; -EBUSY: this node does not run.
+// fence under way against it; -EBUSY: this node does not run; -ENXIO: the node has left corosync,
+// and this one lacks the LUN.
 int cluster_fence_confirm(struct cluster *cluster, const char *node);
 int cluster_fence(struct cluster *cluster, const char *node);
 
@@ -131,6 +132,7 @@ struct cluster_node_status {
 struct cluster_status {
     uint64_t epoch;
     bool is_running;
+    bool may_continue; // it lacks only quorum, and the missing members are silent (rule 151)
     uint64_t
         fence_ms; // by this node's settings, the others may need so long to fence a silent node
     uint64_t lease_fence_ms;          // the part of that which a fence by lease takes

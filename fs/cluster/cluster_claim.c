@@ -12,8 +12,9 @@
 // Longer than any host stays up, and short enough to add to the time.
 #define FOR_EVER_NS (UINT64_MAX / 4)
 
-// Rule 78. A host that corosync sees would be in the group if its daemon ran. Of two nodes, the one
-// that was fenced keeps its quorum, and must not turn on the survivor as soon as that stalls.
+// Rule 78. A host that corosync sees would be in the group if its daemon ran. A host that was
+// fenced may have kept its quorum (rules 26 and 151), and must not turn on the survivor as soon as
+// that stalls.
 static uint64_t patience_ns(void *context, const struct heartbeat_content *user)
 {
     const struct cluster *cluster = context;
@@ -22,7 +23,7 @@ static uint64_t patience_ns(void *context, const struct heartbeat_content *user)
     if (user->node_id == 0 || user->node_id == cluster->confirmed_node_id ||
         corosync_sees(cluster->corosync, user->node_id))
         return 0;
-    if (!cluster->corosync_config->is_two_node || !cluster_history_has_self(cluster))
+    if (!cluster_history_has_self(cluster))
         return lease_ns;
     return stall_ns != 0 ? lease_ns + stall_ns : FOR_EVER_NS;
 }

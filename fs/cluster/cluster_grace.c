@@ -69,10 +69,18 @@ static bool is_beating(struct cluster *cluster, const struct membership_member *
     return info.silent_ns < silence_limit_ns((uint64_t)info.sighting.beat_ms * 1000000);
 }
 
+static bool is_here(const struct cluster *cluster, const struct membership_member *member)
+{
+    return member->node_id == cluster_node_id(cluster) ||
+           membership_reaches(cluster->membership, member);
+}
+
 void cluster_grace_observe(struct cluster *cluster)
 {
     const struct membership_view *view = membership_view_get(cluster->membership);
     struct membership_event event = {.type = MEMBERSHIP_EVENT_HEARTBEATS};
+    event.beating_slots = 0;
+    event.is_lun_away = cluster->presence != NULL && presence_is_stalled(cluster->presence);
     if (cluster->presence != NULL) {
         for (uint32_t i = 0; i < view->member_count; i++) {
             const struct membership_member *member = &view->members[i];
@@ -80,10 +88,22 @@ void cluster_grace_observe(struct cluster *cluster)
                 event.beating_slots |= UINT64_C(1) << member->slot;
         }
     }
-    if (event.beating_slots == cluster->beating_slots)
+    if (event.beating_slots == cluster->beating_slots && event.is_lun_away == cluster->is_lun_away)
         return;
     cluster->beating_slots = event.beating_slots;
+    cluster->is_lun_away = event.is_lun_away;
     cluster_event(cluster, &event);
+}
+
+bool cluster_grace_may_continue(struct cluster *cluster)
+{
+    const struct membership_view *view = membership_view_get(cluster->membership);
+    bool may = cluster->has_view && cluster->presence != NULL && cluster->failure == 0 &&
+               !presence_is_stalled(cluster->presence) &&
+               membership_lacks_quorum(cluster->membership);
+    for (uint32_t i = 0; i < view->member_count && may; i++)
+        may = is_here(cluster, &view->members[i]) || !is_beating(cluster, &view->members[i]);
+    return may;
 }
 
 static void note_outage(struct cluster *cluster, uint64_t now_ns)

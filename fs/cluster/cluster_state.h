@@ -145,6 +145,7 @@ struct cluster {
     uint64_t lun_answered_ns;
     uint64_t outage_ended_ns; // of this node's last outage of the LUN
     uint64_t beating_slots;   // as last reported to the membership machine
+    bool is_lun_away;         // likewise
     uint64_t awaited_slots;   // as last logged
     bool checks_mailbox;      // a resume waits for our mailbox and for a look at all slots
     bool mailbox_is_clean;    // ... no more for the mailbox
@@ -231,6 +232,9 @@ void cluster_strangers_tick(struct cluster *cluster);
 void cluster_grace_observe(struct cluster *cluster);
 // The heartbeat thread has reported progress, which it does at least once in each beat.
 void cluster_grace_note_progress(struct cluster *cluster);
+// Whether this node lacks nothing but quorum: it has the LUN, and each member that corosync does
+// not see has stopped writing (rule 151).
+bool cluster_grace_may_continue(struct cluster *cluster);
 // Notes and logs the beginning and the end of a grace period.
 void cluster_grace_follow(struct cluster *cluster);
 

@@ -148,6 +148,10 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     claim_wait_to_text(&cluster->claim, &why);
     cluster_reservation_wait_to_text(cluster, &why);
     membership_status_to_text(cluster->membership, &words, &why);
+    status->may_continue = cluster_grace_may_continue(cluster);
+    if (status->may_continue)
+        text_add(&why, "this host has the LUN, and the missing hosts do not write to it: if their "
+                       "site has failed or is cut off, run `lunfs cluster continue`\n");
     cluster_stall_to_text(cluster, &why);
     if (gated_device_waits_for_space(cluster->config.gated_device))
         text_add(&why, "waiting for space in the LUN's thin pool\n");
@@ -191,6 +195,8 @@ int cluster_fence(struct cluster *cluster, const char *node)
         const struct membership_member *member = &view->members[i];
         if (member->node_id != node_id)
             continue;
+        if (cluster->is_lun_away && (cluster->awaited_slots >> member->slot & 1) != 0)
+            return -ENXIO;
         struct membership_node victim = {member->node_id, member->slot, member->incarnation};
         cluster_expel(cluster, &victim, "requested by an administrator");
         return 0;

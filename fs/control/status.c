@@ -284,6 +284,7 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
         add_node(nodes, &status.nodes[i]);
     json_add_number(result, "epoch", status.epoch);
     json_add_flag(result, "running", status.is_running);
+    json_add_flag(result, "may_continue", status.may_continue);
     json_add_text(result, "fenced_by", status.means);
     json_add_number(result, "fence_ms", status.fence_ms);
     json_add_number(result, "lease_fence_ms", status.lease_fence_ms);
@@ -472,6 +473,9 @@ static int handle_fence_by(struct status_source *source, struct json_object *arg
     else if (error == -EBUSY)
         *why =
             "this node has no quorum or is not an active member: run the command on another node";
+    else if (error == -ENXIO)
+        *why = "this host lacks the LUN, and that one may still have it: run the command on a host "
+               "that has it";
     return error;
 }
 

@@ -47,7 +47,8 @@ static void check_quorate(const struct host_facts *host, const struct volume_fac
     } else if (!json_flag(host->corosync, "quorate")) {
         check_finding(CHECK_ERROR, "this host has no quorum: mounts and fencing wait");
         check_remedy("Start corosync on more hosts, or repair the network to them. "
-                     "corosync-quorumtool -s shows the votes.");
+                     "corosync-quorumtool -s shows the votes. If their site has failed, see `lunfs "
+                     "cluster continue --help`.");
     }
 }
 

@@ -51,7 +51,9 @@ static int run_health(const struct cli_call *call)
     tell_lost_data(call, directory, &health, result);
     tool_report(call, result, "%s%s", mount_state_name(health.state),
                 health.needs_fsck ? " needs-fsck" : "");
-    return health.state == MOUNT_RUNNING ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    bool is_well = health.state == MOUNT_RUNNING ||
+                   (health.state == MOUNT_WAITING && cli_has(call, "has-lun"));
+    return is_well ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 const struct cli_command tool_health_command = {
@@ -63,6 +65,9 @@ const struct cli_command tool_health_command = {
              "for running. Data that this node has found unreadable is listed on standard error. "
              "The volume is accessed only to name those files, for at most 2 s.",
     .examples = "lunfs health /vm\n",
-    .options = {cli_json_options},
+    .options = {CLI_OPTIONS(
+                    {.name = "has-lun",
+                     .help = "Exit with 0 for waiting too, as a quorum device's heuristic needs"}),
+                cli_json_options},
     .run = run_health,
 };

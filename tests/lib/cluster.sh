@@ -30,7 +30,7 @@ declare -A SWITCH_PID=()    # cluster -> first process of the switch
 declare -A CLUSTER_NODES=() # cluster -> names, in the order of their ids
 
 COROSYNC_TOKEN_MS=${COROSYNC_TOKEN_MS:-1000}
-COROSYNC_WAIT_FOR_ALL=${COROSYNC_WAIT_FOR_ALL:-1} # of clusters of two
+COROSYNC_WAIT_FOR_ALL=${COROSYNC_WAIT_FOR_ALL-1} # of clusters of two; empty: implied, so that a reload can end it
 
 # Runs `sleep infinity` as first process of new namespaces; prints nothing; sets SPAWNED_PID to the
 # first process as seen from here. Arguments: unshare's.
@@ -150,7 +150,8 @@ END
 quorum {
     provider: corosync_votequorum
 END
-    [ "$count" -ne 2 ] || printf '    two_node: 1\n    wait_for_all: %s\n' "$COROSYNC_WAIT_FOR_ALL"
+    [ "$count" -ne 2 ] || echo '    two_node: 1'
+    [[ $count != 2 || -z $COROSYNC_WAIT_FOR_ALL ]] || echo "    wait_for_all: $COROSYNC_WAIT_FOR_ALL"
     cat << END
 }
 logging {
@@ -282,6 +283,30 @@ partition_heal() {
         _switch_exec "$1" ip link set "port-$node" master br0
     done
 }
+
+# qdevice_add CLUSTER [HEURISTIC]: to a running cluster, as docs/admin/storage.md has it. The quorum server is on the switch,
+# which all nodes reach over a second network.
+qdevice_add() {
+    local cluster=$1 node first=${CLUSTER_NODES[$1]%% *}
+    local device='device {\nmodel: net\nvotes: 1\nnet {\ntls: off\nhost: 10.76.0.254\nalgorithm: ffsplit\n}\n'
+    [ -z "${2:-}" ] || device+="heuristics {\\nmode: on\\ninterval: 5000\\nexec_lun: $2\\n}\\n"
+    _switch_exec "$cluster" ip link add quorum address 02:00:00:00:00:fe up type bridge
+    _switch_exec "$cluster" ip address add 10.76.0.254/24 dev quorum
+    _switch_exec "$cluster" unshare --mount sh -c \
+        'mount -t tmpfs run /run && mkdir /run/corosync-qnetd && exec setsid --fork corosync-qnetd -f -s off -l 10.76.0.254' &> /dev/null
+    for node in ${CLUSTER_NODES[$cluster]}; do
+        corosync_wait "$node" "$(_cluster_ids "$cluster")"
+        _switch_exec "$cluster" ip link add "quorum-$node" master quorum up type veth peer name eth1 netns "$(node_pid "$node")"
+        node_exec "$node" sh -c 'ip address add "10.76.0.$1/24" dev eth1 && ip link set eth1 up && mkdir /run/corosync-qdevice' sh "${NODE_ID[$node]}"
+        node_exec "$node" sed -i -e '/two_node/d' -e "/provider:/a $device}" /etc/corosync/corosync.conf
+    done
+    node_exec "$first" corosync-cfgtool -R > /dev/null
+    for node in ${CLUSTER_NODES[$cluster]}; do
+        node_spawn "$node" "$RUN_DIR/$node/log/qdevice" setsid --fork corosync-qdevice -f
+        wait_until 60 "the quorum device's vote on $node" _has_qdevice_vote "$node"
+    done
+}
+_has_qdevice_vote() { [[ $(node_exec "$1" corosync-qdevice-tool -s -v 2>&1) =~ Poll\ timer\ running:[[:space:]]+Yes\ \(cast ]]; }
 
 # switch_off CLUSTER / switch_on CLUSTER: all links of all nodes at once.
 switch_off() {

@@ -121,7 +121,7 @@ enum membership_event_type {
                                     // stranger
     MEMBERSHIP_EVENT_STRANGER, // a slot that is not free shows `node`, which membership_knows not
     MEMBERSHIP_EVENT_TICK,
-    MEMBERSHIP_EVENT_HEARTBEATS,   // `beating_slots` has changed (rule 57)
+    MEMBERSHIP_EVENT_HEARTBEATS,   // `beating_slots` or `is_lun_away` has changed (rules 57, 151)
     MEMBERSHIP_EVENT_RECONFIGURED, // `is_two_node`, after corosync reloaded its configuration
 };
 
@@ -185,7 +185,10 @@ struct membership_event {
         } founded;
         struct membership_node node; // LUN_SEEN, FENCED, REPLAYED, STRANGER
         int error;                   // END
-        uint64_t beating_slots;      // bit N: the member in slot N still writes its heartbeat
+        struct {
+            uint64_t beating_slots; // bit N: the member in slot N still writes its heartbeat
+            bool is_lun_away;       // from this node
+        };
         bool is_two_node;
     };
 };
@@ -304,6 +307,11 @@ uint64_t membership_changed_ns(const struct membership *membership);
 uint32_t membership_joiner_count(const struct membership *membership);
 // True when the dead are all recovered, the round is over and we run.
 bool membership_is_settled(const struct membership *membership);
+// Whether the member's process is in corosync's group here.
+bool membership_reaches(const struct membership *membership,
+                        const struct membership_member *member);
+// Whether corosync runs, and says that this node has no quorum.
+bool membership_lacks_quorum(const struct membership *membership);
 
 // Gives a name to a node id; for texts. NULL: none.
 typedef const char *membership_name(void *context, uint32_t node_id);

@@ -257,6 +257,7 @@ static void dispatch(struct membership *self, const struct membership_event *eve
         break;
     case MEMBERSHIP_EVENT_HEARTBEATS:
         self->grace.beating_slots = event->beating_slots;
+        self->grace.is_lun_away = event->is_lun_away;
         break;
     case MEMBERSHIP_EVENT_RECONFIGURED:
         self->config.is_two_node = event->is_two_node;

@@ -77,6 +77,26 @@ void membership_grace_reset(struct membership *self)
     self->grace.until_ns = 0;
     self->grace.awaited_slots = 0;
     self->grace.denied_slots = 0;
+    self->grace.is_over_elsewhere = false;
+}
+
+// A side that has lost its half of a mirrored LUN can recover nobody. If it declared the other side
+// dead, that one could not continue, and a fence command would power it off (rule 151):
+//
+//   n1, n2   quorum, no LUN   wait for n3 ·············································· fenced
+//   n3       LUN, no quorum   I/O continues ·· sees no heartbeat ·· gets quorum ─ fences n1, n2
+//
+// So a node without the LUN leaves the decision to a member that has it. A joiner waits for nobody,
+// and its SYNC says nothing.
+static bool leaves_it_to_others(struct membership *self)
+{
+    const struct membership_view *view = &self->state->view;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct membership_member_process *process =
+            membership_process_find(self, membership_member_process(&view->members[i]));
+        self->grace.is_over_elsewhere |= process != NULL && process->has_synced;
+    }
+    return self->grace.is_lun_away && !self->grace.is_over_elsewhere;
 }
 
 bool membership_grace_delays_sync(struct membership *self)
@@ -85,7 +105,7 @@ bool membership_grace_delays_sync(struct membership *self)
     grace->awaited_slots = absent_slots(self);
     if (grace->awaited_slots == 0)
         return false;
-    if (grace->until_ns == 0)
+    if (leaves_it_to_others(self) || grace->until_ns == 0)
         grace->until_ns = self->now_ns + grace_length_ns(self);
     if (self->now_ns >= grace->until_ns && !SABOTAGE(membership_grace_unbounded)) {
         grace->awaited_slots = 0;
@@ -152,4 +172,14 @@ void membership_grace_deny(struct membership *self, struct membership_process pr
 uint64_t membership_awaited_slots(const struct membership *self)
 {
     return membership_has_ended(self) ? 0 : self->grace.awaited_slots;
+}
+
+bool membership_lacks_quorum(const struct membership *self)
+{
+    return !membership_has_ended(self) && !self->is_lost && !membership_ring_is_quorate(self);
+}
+
+bool membership_reaches(const struct membership *self, const struct membership_member *member)
+{
+    return membership_process_find(self, membership_member_process(member)) != NULL;
 }

@@ -78,6 +78,8 @@ struct membership_grace { // masks have one bit for each slot
     uint64_t awaited_slots; // members for which this node withholds its SYNC
     uint64_t denied_slots;  // members whose expulsion was requested while they were absent
     uint64_t until_ns;      // 0: the grace period has not begun
+    bool is_lun_away;
+    bool is_over_elsewhere; // another member has sent its SYNC during this wait
     uint64_t started_ns;    // when this node last repeated START
 };
 

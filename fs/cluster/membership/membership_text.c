@@ -40,8 +40,12 @@ static void add_awaited(const struct membership *self, const struct membership_w
             continue;
         text_add(text, "waiting for ");
         add_name(text, words, member->node_id);
-        text_add(text, " to return to corosync, %" PRIu64 " s left\n",
-                 (left_ns + second_ns - 1) / second_ns);
+        if (self->grace.is_lun_away && !self->grace.is_over_elsewhere)
+            text_add(text,
+                     " to return to corosync; without the LUN, no host is fenced from here\n");
+        else
+            text_add(text, " to return to corosync, %" PRIu64 " s left\n",
+                     (left_ns + second_ns - 1) / second_ns);
     }
 }
 

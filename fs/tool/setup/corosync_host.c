@@ -69,6 +69,21 @@ struct corosync_votes corosync_host_votes(void)
                                    .expected = info.highest_expected};
 }
 
+bool corosync_host_expect_votes(unsigned count)
+{
+    votequorum_callbacks_t callbacks = {0};
+    votequorum_handle_t handle;
+    cs_error_t result = votequorum_initialize(&handle, &callbacks);
+    if (result == CS_OK) {
+        result = votequorum_setexpected(handle, count);
+        votequorum_finalize(handle);
+    }
+    return result == CS_OK ||
+           setup_fail("corosync has refused to expect %u votes (error %d); a host may just have "
+                      "returned, so try again",
+                      count, (int)result);
+}
+
 unsigned corosync_host_volume_users(const uint8_t uuid[16])
 {
     struct cpg_name group = corosync_group_name(uuid, false);

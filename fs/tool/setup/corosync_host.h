@@ -49,6 +49,9 @@ bool corosync_host_retire(struct setup *setup);
 
 // All zero if corosync does not answer.
 struct corosync_votes corosync_host_votes(void);
+// Makes so many votes the whole, on all hosts that this one reaches: until more are present, or
+// corosync reloads or restarts. False after a message.
+bool corosync_host_expect_votes(unsigned count);
 // The node list that corosync runs with, which the caller frees. NULL after a message.
 struct corosync_nodes *corosync_host_running_nodes(void);
 // The number of daemons in the cluster that have mounted this volume or are joining it.

@@ -161,6 +161,8 @@ static const struct cli_command join_command = {
             .run = run_cluster, .id = CLUSTER_##kind                                               \
     }
 
+extern const struct cli_command cluster_continue_command;
+
 static const struct cli_command serve_command = {
     .name = "serve",
     .summary = "Carry out the changes of the cluster on this host",
@@ -176,5 +178,5 @@ const struct cli_command tool_cluster_command = {
         &init_command, &join_command, SHAPE_COMMAND(ADD),
         SHAPE_COMMAND(REMOVE, CLI_OPTIONS({.name = CLUSTER_ASSUME_EMPTY, .is_hidden = true})),
         SHAPE_COMMAND(REPLACE), SHAPE_COMMAND(SET_ADDRESS), SHAPE_COMMAND(ROTATE_KEY),
-        &serve_command),
+        &cluster_continue_command, &serve_command),
 };

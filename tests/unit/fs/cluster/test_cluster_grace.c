@@ -20,7 +20,7 @@ static struct world {
     struct membership_view view;
     struct heartbeat_slot_info slot; // the peer's, as last read
     uint64_t now_ns, awaited_slots;
-    bool reports_stall;
+    bool reports_stall, is_stalled, sees_peer, lacks_quorum;
 } world;
 
 void heartbeat_slot_get(struct heartbeat *, uint32_t, struct heartbeat_slot_info *info)
@@ -36,6 +36,21 @@ struct heartbeat *presence_heartbeat(struct presence *)
 bool cluster_stall_is_reported(const struct cluster *, const struct cluster_peer *)
 {
     return world.reports_stall;
+}
+
+bool presence_is_stalled(const struct presence *)
+{
+    return world.is_stalled;
+}
+
+bool membership_reaches(const struct membership *, const struct membership_member *)
+{
+    return world.sees_peer;
+}
+
+bool membership_lacks_quorum(const struct membership *)
+{
+    return world.lacks_quorum;
 }
 
 struct cluster_peer *cluster_peer_find(struct cluster *cluster, uint32_t node_id, uint64_t)
@@ -205,6 +220,27 @@ static void test_gap_in_the_stall_reports_is_excused(void **)
     assert_false(counts_as_alive());
 }
 
+static void test_minority_may_continue_only_after_silence(void **)
+{
+    world.lacks_quorum = true;
+    run(100, true);
+    assert_false(cluster_grace_may_continue(&world.cluster));
+    pause_lun(12);
+    run(45, false);
+    assert_false(cluster_grace_may_continue(&world.cluster));
+    run(1, false);
+    assert_true(cluster_grace_may_continue(&world.cluster));
+    world.is_stalled = true;
+    assert_false(cluster_grace_may_continue(&world.cluster));
+    world.is_stalled = world.lacks_quorum = false;
+    assert_false(cluster_grace_may_continue(&world.cluster));
+    world.lacks_quorum = true;
+    run(1, true);
+    assert_false(cluster_grace_may_continue(&world.cluster));
+    world.sees_peer = true; // so it is on this side
+    assert_true(cluster_grace_may_continue(&world.cluster));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -214,6 +250,7 @@ int main(void)
         cmocka_unit_test_setup(test_host_that_dies_after_leaving_is_excused_briefly, setup),
         cmocka_unit_test_setup(test_reported_stall_is_excused_throughout, setup),
         cmocka_unit_test_setup(test_gap_in_the_stall_reports_is_excused, setup),
+        cmocka_unit_test_setup(test_minority_may_continue_only_after_silence, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

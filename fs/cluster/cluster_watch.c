@@ -213,7 +213,8 @@ void cluster_refuse_lun(struct cluster *cluster, int error, const char *reason)
     cluster_fail(cluster, error, reason);
     log_error(cluster->config.log, ERROR_SAME_LUN,
               "%s has the UUID of a volume mounted in this cluster, but is another LUN, or the "
-              "mounted hosts cannot reach it: if it is a copy, run lunfs uuid --new %s",
+              "mounted hosts cannot reach it: `lunfs info` there says if they have a copy; if this "
+              "is the copy, run lunfs uuid --new %s",
               cluster->config.device->name, cluster->config.device->name);
 }
 

@@ -450,7 +450,7 @@ bool replicated_is_copied(struct json_object *record)
 
 bool replicated_check_own(const struct replicated *replicated)
 {
-    return !replicated_is_copied(replicated->record) ||
+    return !(replicated->home.is_unadopted || replicated_is_copied(replicated->record)) ||
            replicated_refuse(replicated,
                              "this volume is a copy, and the replication belongs to the "
                              "original; %s",

@@ -71,7 +71,8 @@ static int run_adopt(const struct cli_call *call)
     return tool_report(call, result,
                        json_flag(result, "changed")
                            ? "%s has taken the place of its original, and its jobs run again"
-                           : "%s is on its own LUN already",
+                           : "%s is on its own LUN already; after `lunfs uuid --new`, see `lunvm "
+                             "settings adopt --help`",
                        target.name);
 }
 

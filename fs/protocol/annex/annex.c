@@ -16,6 +16,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "fs/protocol/persistent_id.h"
 
 #define SNAPSHOTS     ".snapshots"
@@ -419,9 +420,24 @@ static int pass_on(const struct record *record, void *heir)
     return write_record(*(int *)heir, record->name, record->annex);
 }
 
+// The annex is still that of the original, which has the same IDs (rule 150).
+static bool is_on_unadopted_copy(int snapshots)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    struct mount_health health = {.is_unadopted = false};
+    char path[PATH_MAX];
+    if (path_of_found(snapshots, path) == 0)
+        mount_type_find_volume(path, &volume);
+    if (volume.count > 0)
+        mount_health_read(volume.each[0], &health);
+    return health.is_unadopted;
+}
+
 // `heir` may be NULL.
 static int remove_recorded(const struct record *record, void *heir)
 {
+    if (is_on_unadopted_copy(record->snapshots))
+        return heir != NULL ? pass_on(record, heir) : 0;
     int result = find_if_own(record);
     if (result == 0) // an adoption has reached the snapshot, and may never be completed
         return 0;

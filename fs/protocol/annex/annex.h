@@ -48,7 +48,8 @@ enum annex_choice {
     ANNEX_IN_USE = 2,   // of the snapshots that the directory has
     ANNEX_ALL = ANNEX_ORPHANED | ANNEX_IN_USE,
 };
-// Removes annexes. Those on a volume that is not mounted stay for a later call. 0 or -errno.
+// Removes annexes. Those on a volume that is not mounted, and those of an unadopted copy, stay for
+// a later call. 0 or -errno.
 int annex_remove(int directory, unsigned choice);
 // The same for the orphaned ones, but only if `lock` is that of its snapshots; or -ENOLCK. `heir`
 // is -1, or the directory that is about to take its place and its ID. That gets the records of

@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/space/full_volume.h"
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/layout.h"
 #include "hypervisor/store/record_file.h"
@@ -124,6 +125,21 @@ static bool pass_on(const struct text *problem, struct text *why)
     return false;
 }
 
+// Such a VM has the ID of its original, and so its backups and its files on other volumes (rule
+// 150).
+static bool check_adopted(enum vm_job_kind kind, const char *volume, struct text *why)
+{
+    struct mount_health health = {.is_unadopted = false};
+    if (kind != VM_JOB_CREATE && kind != VM_JOB_MIGRATE && kind != VM_JOB_SAVE)
+        mount_health_read(volume, &health);
+    if (health.is_unadopted)
+        text_fail(why, CODE_SETTINGS_COPY,
+                  "%s is mounted from a copy of its LUN, so its VMs can only be run; see `lunvm "
+                  "settings adopt --help`",
+                  volume);
+    return !health.is_unadopted;
+}
+
 // The job has its ID and its directory, and the record those of the VM.
 static bool begin(struct vm_job *job, enum vm_job_kind kind, const char *on_volume,
                   struct text *why)
@@ -138,6 +154,8 @@ static bool begin(struct vm_job *job, enum vm_job_kind kind, const char *on_volu
     mount_type_find_volume(on_volume, &volume);
     if (geteuid() != 0 || volume.count == 0 || !path_is_below(job->directory, volume.each[0]))
         return true;
+    if (!check_adopted(kind, volume.each[0], why))
+        return false;
     text_copy(job->volume, sizeof(job->volume), volume.each[0]);
     text_copy(record->place, sizeof(record->place), job->directory + strlen(job->volume));
     if (create_record(job, &problem))

@@ -23,14 +23,16 @@ static bool check_volume(const char *mount, struct paths *volumes, struct paths 
         return true;
     if (health.state == MOUNT_STALLED)
         return setup_fail("the LUN of %s does not respond; run the command on the side that has "
-                          "kept the LUN. If that has other volumes, unmount this one on all hosts "
-                          "of this side",
+                          "kept the LUN. If that has other volumes, run `umount -f` for this one "
+                          "on all hosts of this side",
                           mount);
     CLEANUP_JSON struct json_object *answer = mount_health_ask(mount, "nodes", NULL);
     if (health.state != MOUNT_WAITING)
         return setup_fail("%s is %s on this host, which therefore cannot tell whether the missing "
                           "hosts still write; run the command on another host",
                           mount, mount_state_name(health.state));
+    if (!json_flag(answer, "may_continue") && corosync_host_votes().is_quorate)
+        return setup_fail("this side has just got quorum; `lunfs nodes` shows its progress");
     if (!json_flag(answer, "may_continue"))
         return setup_fail("a missing host may still write to %s. If the LUN has just paused, try "
                           "again 45 s after its return; otherwise repair the network",

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Makes files durable soon after their last writer has closed them. Most kernels do not pass
-// sync(2) and syncfs(2) on to FUSE, so `cp; sync` would otherwise be safe only after 5 s.
+// Makes names and attributes durable soon after they change, and files soon after their last writer
+// has closed them. Most kernels do not pass sync(2) and syncfs(2) on to FUSE, so `cp; mv; sync`
+// would otherwise be safe only after 5 s.
 //
 // The first close after a quiet time starts a commit at once. Further ones share a commit, and
 // commits begin 100 ms apart at least, so that unpacking many small files does not flush the LUN
 // for each.
 #include "fs/fuse/fuse_server_request.h"
+
+#include <sys/param.h>
 
 #include "base/runtime/environment.h"
 #include "fs/volume/volume.h"
@@ -53,4 +56,13 @@ void fuse_server_commit_soon(struct fuse_server *server)
     server->is_committing = true;
     coroutine_start(server->volume->scheduler, "commit of closed files", commit_closed_files,
                     server);
+}
+
+// A program that cares usually calls fsync next, which should not find a commit in its way.
+void fuse_server_commit_later(struct fuse_server *server)
+{
+    uint64_t now_ns = environment_boot_ns(server->volume->environment);
+    if (!server->is_committing)
+        server->next_commit_ns = MAX(server->next_commit_ns, now_ns + commit_gap_ns / 2);
+    fuse_server_commit_soon(server);
 }

@@ -255,13 +255,12 @@ static int find_earlier_append(struct fuse_request *request,
 static ssize_t write_once(struct fuse_request *request)
 {
     struct request_progress *progress = request->meant.progress;
-    if (progress != NULL && progress->append_offset != 0 && !request->changes_file) {
+    if (progress->append_offset != 0 && !request->changes_file) {
         int found = find_earlier_append(request, progress);
         if (found != 0)
             return found < 0 ? found : (ssize_t)request->in.data.length;
     }
-    if (progress != NULL)
-        progress->append_offset = progress->append_mtime_ns = 0;
+    progress->append_offset = progress->append_mtime_ns = 0;
     request->changes_file = true;
     int result = fuse_handle_prepare_write(request->server, request->handle);
     if (result != 0)

@@ -92,6 +92,7 @@ struct fuse_request *fuse_request_new(fuse_req_t fuse, const struct fuse_request
     request->node = node;
     request->who = (struct credentials){who->uid, who->gid, who->umask};
     request->pid = (uint32_t)who->pid;
+    request->meant.progress = &request->progress;
     request->name = append(&end, name);
     request->second_name = append(&end, second_name);
     fuse_request_mean(request, node);
@@ -235,6 +236,8 @@ static int run_request(struct fuse_request *request)
     if (result == 0 && request->changes_file)
         result = fuse_handle_acknowledge_change(request->server, request->handle,
                                                 request->is_page_write);
+    if (request->handle == NULL && request->meant.progress->has_changed)
+        fuse_server_commit_later(request->server);
     return result;
 }
 

@@ -103,13 +103,14 @@ struct fuse_request {
     LIST_ENTRY(fuse_request) alive;
     struct fuse_server *server;
     fuse_req_t fuse;
-    struct coroutine *coroutine; // that serves it
-    struct fuse_slot *slot;      // its copy for the next worker; NULL: there will be none
-    bool changes_file;           // through `handle`
-    bool is_page_write;          // the kernel writes back a mapping
-    bool may_be_old_page;        // the kernel may have queued it before it dropped the old pages
-    bool is_page_read;           // and has asked for its lock
-    bool delays_recall;          // an invalidation waits for its answer
+    struct coroutine *coroutine;      // that serves it
+    struct fuse_slot *slot;           // its copy for the next worker; NULL: there will be none
+    struct request_progress progress; // unless the slot has it
+    bool changes_file;                // through `handle`
+    bool is_page_write;               // the kernel writes back a mapping
+    bool may_be_old_page; // the kernel may have queued it before it dropped the old pages
+    bool is_page_read;    // and has asked for its lock
+    bool delays_recall;   // an invalidation waits for its answer
     bool is_at_gate;
     bool was_patrolled;    // it has been here for a while
     bool is_killed;        // nobody waits for the answer any more
@@ -472,6 +473,8 @@ void fuse_handle_leave_open(struct fuse_server *server, struct fuse_handle *hand
 int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle);
 // Core: a file that may have been written was closed. Does not wait.
 void fuse_server_commit_soon(struct fuse_server *server);
+// Core: the same for a name or an attribute that has changed.
+void fuse_server_commit_later(struct fuse_server *server);
 // Core: a file's mode is `mode` now; its handles here take note of set-id bits.
 void fuse_handles_note_mode(struct fuse_server *server, uint64_t inode, mode_t mode);
 // The same for the capabilities of a program, which are this attribute.

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -18,7 +19,14 @@ enum {
     GRAIN_BYTES = 4096,     // zeroes are looked for, and extents shared, in these units
 };
 
+// The last answer of vhd_file_find_data: a hole from `from` to `begin`, and then data until `end`.
+struct found_data {
+    struct vhd_file *file;
+    uint64_t from, begin, end;
+};
+
 struct copy {
+    struct found_data found;
     struct vhd_image *target;
     bool is_blank; // the target reads as zeroes
     uint8_t *buffer;
@@ -48,7 +56,7 @@ static int64_t share(struct copy *copy, struct vhd_file *file, uint64_t file_off
     if (!copy->can_share || file_offset % GRAIN_BYTES != 0 || offset % GRAIN_BYTES != 0 ||
         length < GRAIN_BYTES)
         return 0;
-    int result = place(copy->target, offset, length, &extent);
+    int result = place(copy->target, offset, MIN(length, SHARE_BYTES), &extent);
     if (result < 0)
         return result;
     length = extent.length / GRAIN_BYTES * GRAIN_BYTES;
@@ -98,12 +106,25 @@ static int write_data(struct copy *copy, uint64_t offset, const uint8_t *bytes, 
     return result;
 }
 
+// Nothing writes to a source. A search for each part would cross a long hole, or a long run of
+// data, again and again.
+static int find_data(struct copy *copy, struct vhd_file *file, uint64_t offset)
+{
+    struct found_data *found = &copy->found;
+    if (found->file == file && offset >= found->from && offset < found->end)
+        return 0;
+    int result = vhd_file_find_data(file, offset, &found->begin, &found->end);
+    found->file = result == 0 ? file : NULL;
+    found->from = offset;
+    return result;
+}
+
 // Copies the first part of a range that `file` has at file_offset. Returns its length.
 static int64_t copy_data(struct copy *copy, struct vhd_file *file, uint64_t file_offset,
                          uint64_t offset, uint64_t length)
 {
-    uint64_t begin, end;
-    int result = vhd_file_find_data(file, file_offset, &begin, &end);
+    int result = find_data(copy, file, file_offset);
+    uint64_t begin = copy->found.begin, end = copy->found.end;
     if (result == 0 && begin > file_offset) {
         if (begin - file_offset < length)
             length = begin - file_offset;
@@ -148,16 +169,17 @@ int vhd_copy(struct vhd_image *source, struct vhd_image *target, struct vhd_prog
     int begun = vhd_image_begin_writes(target);
     if (begun < 0)
         return begun;
-    while (offset < total) {
+    for (uint64_t wanted = SHARE_BYTES; offset < total;) {
         struct vhd_image *holder;
         struct vhd_extent extent;
-        uint64_t wanted = total - offset < SHARE_BYTES ? total - offset : SHARE_BYTES;
-        int64_t done = vhd_image_find(source, offset, wanted, &holder, &extent);
+        int64_t done =
+            vhd_image_find(source, offset, MIN(wanted, total - offset), &holder, &extent);
         if (done == 0)
             done = copy_extent(&copy, holder == NULL ? NULL : holder->file, &extent, offset);
         if (done < 0)
             return (int)done;
         offset += (uint64_t)done;
+        wanted = MAX(2 * (uint64_t)done, SHARE_BYTES); // only a hole is longer than that
         if (!goes_on(progress, offset, total))
             return -ECANCELED;
     }

@@ -39,9 +39,10 @@ struct discarder {
     struct notes notes;
     uint32_t note_count;
     bool is_working, is_stopped;
-    bool has_piece;    // somebody is at work on one: there is one at a time
-    bool is_in_flight; // ... it is on its way to the LUN
-    uint32_t group;    // its group
+    bool has_piece;        // somebody is at work on one: there is one at a time
+    bool is_in_flight;     // ... it is on its way to the LUN
+    uint32_t group;        // its group
+    uint64_t owed_rest_ns; // of a trim, for pieces that were too quick for a rest of their own
     struct trim_status trim;
     uint32_t trim_end; // the first group that is left out
     bool trim_stops;
@@ -235,8 +236,13 @@ static int discard_gently(struct discarder *discarder, struct piece *piece,
     uint64_t rest_ns = environment_boot_ns(volume->environment) - began_ns;
     if (result == -EAGAIN)
         rest_ns += rest_busy_ns;
+    discarder->owed_rest_ns += rest_ns;
+    bool is_owed =
+        result == 0 && discarder->trim.is_running && discarder->owed_rest_ns < rest_min_ns;
+    if (!is_owed)
+        discarder->owed_rest_ns = 0;
     rest_ns = rest_ns < rest_min_ns ? rest_min_ns : rest_ns > rest_max_ns ? rest_max_ns : rest_ns;
-    if (result != -ENOENT && !discarder->is_stopped)
+    if (result != -ENOENT && !is_owed && !discarder->is_stopped)
         environment_sleep(volume->environment, rest_ns);
     discarder->has_piece = false;
     wait_queue_wake_all(volume->scheduler, &discarder->allocator->released);

@@ -150,8 +150,12 @@ int status_change_size(struct volume *volume, struct json_object *arguments,
 {
     struct volume_laggard laggard;
     TEXT(sentence, 256);
-    (void)arguments;
+    uint64_t former_bytes = json_number(arguments, "former_bytes");
     int error = volume_change_size(volume, &laggard, &sentence);
+    // An earlier request has done it, and was answered with EBUSY because it took long.
+    if (error == -EALREADY && former_bytes != 0 &&
+        former_bytes < geometry_size_bytes(&volume->geometry))
+        error = 0;
     json_add_number(result, "size_bytes", geometry_size_bytes(&volume->geometry));
     if (error != -EAGAIN)
         return explain(result, error, &sentence, why);

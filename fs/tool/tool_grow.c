@@ -51,8 +51,13 @@ static int blame(const struct tool_target *target, struct json_object *result)
 static int grow_mount(const struct cli_call *call, const struct tool_target *target)
 {
     const struct timespec pause = {0, POLL_MS * 1000000L};
+    CLEANUP_JSON struct json_object *info = tool_target_ask(target, "info", NULL);
+    if (info == NULL)
+        return TOOL_EXIT_FAILURE;
+    CLEANUP_JSON struct json_object *arguments =
+        tool_result_number("former_bytes", json_number(info, "size_bytes"));
     for (unsigned waited_ms = 0;; waited_ms += POLL_MS) {
-        struct json_object *result = tool_target_follow(target, "grow", NULL);
+        struct json_object *result = tool_target_follow(target, "grow", arguments);
         if (result == NULL)
             return TOOL_EXIT_FAILURE;
         bool waits = json_text(result, "waits_for")[0] != '\0';

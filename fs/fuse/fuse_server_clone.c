@@ -151,8 +151,8 @@ static int run_clone_group(struct fuse_request *request)
 static int run_prepare(struct fuse_request *request)
 {
     request->may_take_long = true;
-    request->meant.progress =
-        &request->progress; // the next worker may repeat it, whatever it has changed
+    // Not the slot's, so the next worker may repeat it, whatever it has changed.
+    request->meant.progress = &request->progress;
     if ((request->handle->flags & O_ACCMODE) == O_WRONLY)
         return -EBADF;
     if (request->server->volume->options.read_only)

@@ -40,6 +40,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {"trim", "volume.trim", "trim", "trimmed", "%1", 0, NULL},
     {"label", "volume.label", "set", "set", "the label of %1 to %2", 0, "2"},
     {"uuid", "volume.uuid", "change", "changed", "the UUID of %1", 0, "new"},
+    {.name = "adopt"}, // the daemon records it
     {"superblocks add", "volume.superblocks", "add", "added", "superblock copies to %1", 0, NULL},
     {"upgrade", "volume.upgrade", "enable", "enabled", "shared extent maps on %1", 0, "enable"},
     {"protect", "volume.protect", "add", "added", "signatures to %1", 0, NULL},
@@ -68,6 +69,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {"cluster rotate-key", "cluster.key", "change", "changed", "the cluster's key", HOST,
      "!dry-run"},
     {.name = "cluster serve"},
+    {.name = "cluster continue"}, // the daemons record each fence
     {"restart", "node.restart", "restart", "restarted", "the daemon of %1", 0, NULL},
     {"fence", "node.fence", "request", "requested", "a fence of %1", HOST, NULL},
     {"fence confirm", "node.confirm", "confirm", "confirmed", "that %1 is down", HOST, NULL},

@@ -18,11 +18,11 @@
 #include <uthash.h>
 
 #include "fs/data/block_ranges.h"
+#include "fs/data/page_loans.h"
 #include "fs/data/pending_copies.h"
 #include "fs/data/recent_writes.h"
 #include "fs/data/written_ranges.h"
 #include "fs/files/log_stream.h"
-#include "fs/files/page_loans.h"
 #include "fs/lanes/pass.h"
 #include "fs/quota/quota_writer.h"
 

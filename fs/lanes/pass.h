@@ -81,7 +81,7 @@ struct pass {
 enum {
     PASS_READ = 1,
     PASS_WRITE = 2,
-    PASS_FILL = 4, // reads of pages that the kernel keeps: it was lent them (fs/files/page_loans.h)
+    PASS_FILL = 4, // reads of pages that the kernel keeps: it was lent them (fs/data/page_loans.h)
     PASS_ALL = 7,
 };
 

@@ -160,7 +160,7 @@ bool cluster_lock_lend(struct lock_table *table, struct lock_name name, uint64_t
 // kernel does not know. Waits.
 void lock_table_recall(struct lock_table *table, struct lock_name name);
 
-// The same for pages (fs/files/page_loans.h). The caller holds the lock: what it reads after this
+// The same for pages (fs/data/page_loans.h). The caller holds the lock: what it reads after this
 // is what the kernel will keep. False if other nodes may write, or if the right is going: then the
 // kernel is told to drop them anyway.
 bool cluster_lock_lend_pages(struct cluster_lock *lock, uint64_t node, unsigned loans);

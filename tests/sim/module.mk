@@ -59,7 +59,7 @@ endif
 SEEDS_SOURCES := tests/sim/lib/seeds.c tests/sim/lib/seeds_jobs.c tests/sim/lib/seeds_state.c
 
 # What kernels keep: the lock table of three nodes, and a model of a kernel on each.
-LOAN_SIM_SOURCES := tests/sim/lock/loan_history.c tests/sim/lock/loan_pages.c fs/files/page_loans.c \
+LOAN_SIM_SOURCES := tests/sim/lock/loan_history.c tests/sim/lock/loan_pages.c fs/data/page_loans.c \
                     tests/sim/lock/loan_directory.c \
                     tests/sim/mutation/sabotage_switch.c
 

@@ -6,7 +6,7 @@
 
 #include "base/random.h"
 #include "base/runtime/coroutine.h"
-#include "fs/files/page_loans.h"
+#include "fs/data/page_loans.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/directory_loans.h"
 #include "fs/locks/dlm_service.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/page_loans.h"
+#include "fs/data/page_loans.h"
 
 #include "base/check.h"
 #include "base/sabotage.h"

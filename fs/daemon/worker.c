@@ -39,6 +39,7 @@
 #include "fs/daemon/startup_progress.h"
 #include "fs/daemon/worker_events.h"
 #include "fs/daemon/worker_luns.h"
+#include "fs/daemon/worker_memory.h"
 #include "fs/daemon/worker_mount.h"
 #include "fs/daemon/worker_stamps.h"
 #include "fs/daemon/write_barrier.h"
@@ -57,7 +58,7 @@
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 
-enum { LANES_MAX = 16, DRAIN_POLL_NS = 20 * 1000 * 1000 };
+enum { DRAIN_POLL_NS = 20 * 1000 * 1000 };
 
 // Remembers the last error line until the mount is live: it is what the user is told.
 struct log_tap {
@@ -293,28 +294,6 @@ static void member_ended(void *context, int error)
     worker_moved(context);
 }
 
-static uint32_t lane_count(const struct mount_options *options)
-{
-    if (options->lanes > 0)
-        return options->lanes;
-    long cpus = sysconf(_SC_NPROCESSORS_ONLN);
-    long lanes = cpus * 4;
-    return lanes < 4 ? 4 : lanes > LANES_MAX ? LANES_MAX : (uint32_t)lanes;
-}
-
-// Metadata kept in memory: a sixteenth of the machine's, which leaves the rest to its VMs. A limit
-// that was given also covers the buffers of the I/O threads and of the journal.
-static uint64_t cache_bytes(const struct mount_options *options)
-{
-    const uint64_t least = CACHE_BYTES_DEFAULT, most = 4ull << 30;
-    uint64_t buffer_bytes = (uint64_t)(2 * lane_count(options) + 16) << 20;
-    if (options->cache_bytes != 0)
-        return MAX(options->cache_bytes - MIN(buffer_bytes, options->cache_bytes / 2),
-                   (uint64_t)MOUNT_CACHE_BYTES_MIN);
-    uint64_t share = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) / 16;
-    return share < least ? least : share > most ? most : share;
-}
-
 // --- joining ---------------------------------------------------------------------------------
 
 static int make_volume(struct worker *worker)
@@ -346,7 +325,8 @@ static int make_volume(struct worker *worker)
                 .strict_atime = options->atime == MOUNT_STRICTATIME,
                 .no_atime = options->atime == MOUNT_NOATIME,
                 .no_directory_atime = (options->mount_flags & MS_NODIRATIME) != 0,
-                .cache_bytes = cache_bytes(options),
+                .cache_bytes = worker_memory_plan(options).metadata_bytes,
+                .held_bytes = worker_memory_plan(options).held_bytes,
                 .keep_pages = !options->is_direct && !options->no_recovery,
                 .provisions_journal = true,
                 .keep_names = options->keep_names,
@@ -609,7 +589,7 @@ static int start_fuse(struct worker *worker)
         .range_locks = worker->range_locks,
         .luns = block_device_aio_luns(worker->device),
         .directory = worker->context->directory,
-        .lane_count = lane_count(worker->context->options),
+        .lane_count = worker_lane_count(worker->context->options),
         .live = fuse_is_live,
         .ended = fuse_has_ended,
         .released = fuse_is_released,

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/check.h"
@@ -110,7 +111,7 @@ int file_inline_resize(struct inode *inode, uint64_t size)
 
 struct inline_move {
     struct inode *inode;
-    uint8_t *block; // the content, with zeros behind it
+    uint8_t *block; // the content, and what is to stand behind it
 };
 
 // The write is small and rare enough to be waited for inside of the handle: so there is no moment
@@ -139,10 +140,16 @@ static int change_place(struct transaction *t, void *context)
 
 int file_inline_to_block(struct inode *inode)
 {
+    return file_inline_to_block_with(inode, "", 0);
+}
+
+int file_inline_to_block_with(struct inode *inode, const void *data, size_t length)
+{
     struct inline_move move = {.inode = inode, .block = block_buffer_new(BLOCK_BYTES)};
     int result = get_content(inode, move.block);
     if (result == 0) {
         struct transaction t;
+        memcpy(move.block + inode_size(inode), data, MIN(length, BLOCK_BYTES - inode_size(inode)));
         transaction_init(&t, inode->volume, inode->number);
         allocator_want_data(&t.space, 1, 1);
         transaction_add_space_changes(&t, 1);

@@ -28,3 +28,6 @@ int file_inline_write(struct inode *inode, uint64_t offset, const void *data, si
 int file_inline_resize(struct inode *inode, uint64_t size);
 // Moves the content into a block.
 int file_inline_to_block(struct inode *inode);
+// The same before an append, which saves it a read and a write: as much of `data` as fits is put
+// into the block behind the content. The size stays.
+int file_inline_to_block_with(struct inode *inode, const void *data, size_t length);

@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/error.h"
 #include "base/hash_limit.h"
 #include "base/log.h"
 #include "base/runtime/coroutine.h"
@@ -255,6 +254,13 @@ void inode_table_watch_losses(struct inode_table *table,
     table->lost_context = context;
 }
 
+void inode_table_note_loss(struct inode_table *table, uint64_t inode)
+{
+    table->volume->has_unreported_loss = true;
+    if (table->lost != NULL)
+        table->lost(table->lost_context, inode);
+}
+
 // Nobody can be told any more but the next fsync: the lock must go.
 static void flush_or_discard(struct open_inode *open)
 {
@@ -267,14 +273,8 @@ static void flush_or_discard(struct open_inode *open)
             intent_flag_end(open, &inode);
         inode_unload(&inode);
     }
-    if (result == 0 || volume_check(volume) != 0)
-        return;
-    log_error(volume->log, error_is_check(result) ? -result : 0,
-              "inode %llu: cannot commit the most recent writes: %s",
-              (unsigned long long)open->number, error_text(result));
-    if (open->table->lost != NULL)
-        open->table->lost(open->table->lost_context, open->number);
-    open_inode_discard(open, result);
+    if (result != 0 && volume_may_continue(volume))
+        open_inode_discard(open, result);
 }
 
 static void publish_what_is_kept(struct open_inode *open, enum lock_right keep)

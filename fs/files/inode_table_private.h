@@ -18,6 +18,9 @@ struct pass_pool *inode_table_pass_pool(struct inode_table *table);
 // A large map may have been dropped: its memory is freed within some seconds.
 void inode_table_sweep_soon(struct inode_table *table);
 
+// Acknowledged writes to the inode are about to be discarded.
+void inode_table_note_loss(struct inode_table *table, uint64_t inode);
+
 // Any thread: a pass was drained.
 void inode_table_wake(struct inode_table *table);
 // Waits until some pass was drained or some write of the core has ended.

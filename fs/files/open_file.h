@@ -13,6 +13,7 @@ struct open_file {
     int flags;            // open(2)'s
     bool is_impatient;    // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
     bool writes_whole;    // a write of up to 1 MiB fails rather than being short
+    bool holds_appends;   // they may be acknowledged from memory (fs/files/held_appends.h)
     bool has_allocated;   // or may have: it has asked the core for a write or for space
     uint64_t shown_block; // the last answer to SEEK_DATA under fs/walks/ahead_seek.h; 0: none
 };

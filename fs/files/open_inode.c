@@ -13,6 +13,8 @@
 
 #include "base/block/block_device.h"
 #include "base/check.h"
+#include "base/error.h"
+#include "base/log.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
@@ -20,6 +22,7 @@
 #include "fs/data/relatime.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
+#include "fs/files/held_appends.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/intent_flag.h"
 #include "fs/files/past_blocks.h"
@@ -89,6 +92,10 @@ static void destroy(struct open_inode *open)
     struct volume *volume = open->volume;
     uint64_t number = open->number, generation = open->generation;
     bool is_unlinked = open->is_unlinked;
+    if (open->held != NULL && volume_may_continue(volume)) { // else the next worker stores them
+        open_inode_note_loss(open, -EIO);
+        held_appends_discard(open);
+    }
     inode_table_leave(open->table, open);
     first_writes_free(atomic_load(&open->pass.first_writes));
     pass_deinit(&open->pass);
@@ -115,6 +122,14 @@ void open_inode_put(struct open_inode *open)
 }
 
 // --- closing -----------------------------------------------------------------------------------
+
+void open_inode_note_ahead(struct open_inode *open, uint64_t first, uint64_t end)
+{
+    if (open->ahead_end == 0 || first < open->ahead_first)
+        open->ahead_first = first;
+    if (end > open->ahead_end)
+        open->ahead_end = end;
+}
 
 // Blocks allocated ahead that lie behind the end and hold nothing.
 static int trim_ahead(struct open_inode *open, struct inode *inode)
@@ -457,6 +472,24 @@ void open_inode_add_written(struct open_inode *open, const struct extent *run, c
     inode_table_note_dirty(open->table);
 }
 
+void open_inode_add_appended(struct open_inode *open, const struct extent *run, const void *data,
+                             uint64_t end)
+{
+    struct extent whole = *run, tail = *run;
+    bool has_tail =
+        open->receipts != NULL && end % BLOCK_BYTES != 0 && extent_end(run) > end / BLOCK_BYTES;
+    whole.block_count -= has_tail;
+    if (whole.block_count > 0)
+        open_inode_add_written(open, &whole, data);
+    if (!has_tail)
+        return;
+    tail.file_block += whole.block_count;
+    tail.volume_block += whole.block_count;
+    tail.block_count = 1;
+    open_inode_add_written(open, &tail, (const uint8_t *)data + whole.block_count * BLOCK_BYTES);
+    open->tail_size = end;
+}
+
 void open_inode_add_copy(struct open_inode *open, const struct pending_copy *copy, const void *data)
 {
     struct extent run = copy->spare;
@@ -521,7 +554,7 @@ bool open_inode_has_access(const struct open_inode *open)
 
 bool open_inode_has_unmapped(const struct open_inode *open)
 {
-    return !written_ranges_is_empty(&open->written) || open->has_size ||
+    return !written_ranges_is_empty(&open->written) || open->has_size || open->has_hole_records ||
            write_offers_have_results(open);
 }
 
@@ -546,6 +579,8 @@ void open_inode_cut(struct open_inode *open, uint64_t size)
 
 void open_inode_discard(struct open_inode *open, int error)
 {
+    open_inode_note_loss(open, error);
+    held_appends_discard(open);
     write_offers_end(open);
     struct receipt_counts counts = {0};
     if (open->receipts != NULL)
@@ -557,8 +592,15 @@ void open_inode_discard(struct open_inode *open, int error)
         first_writes_drop_receipts(write_offers_of(open), open->receipts, counts);
     open->receipt_round++;
     open->recorded_size = open->tail_size = 0;
-    open->has_size = false;
-    // Front ends repeat a request that lacked space, and the second fsync would succeed.
-    if (error != 0)
-        open->write_error = error == -ENOSPC || error == -EDQUOT ? -EIO : error;
+    open->has_size = open->has_hole_records = false;
+}
+
+// Front ends repeat a request that lacked space, and the second fsync would succeed.
+void open_inode_note_loss(struct open_inode *open, int error)
+{
+    log_error(open->volume->log, error_is_check(error) ? -error : 0,
+              "inode %llu: cannot commit the most recent writes: %s",
+              (unsigned long long)open->number, error_text(error));
+    inode_table_note_loss(open->table, open->number);
+    open->write_error = error == -ENOSPC || error == -EDQUOT ? -EIO : error;
 }

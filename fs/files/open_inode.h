@@ -29,6 +29,7 @@
 struct attributes;
 struct cluster_lock;
 struct extent;
+struct held_buffer;
 struct inode;
 struct inode_table;
 struct receipts;
@@ -79,11 +80,14 @@ struct open_inode {
     uint64_t ticket;          // newest transaction that changed the inode since it is open
     uint64_t shown_ticket;    // the newest whose change a look can show
     uint64_t mark_ticket;     // of the last holder's mark (fs/operations/holder_mark.h)
+    struct held_buffer *held; // appends that are not on the device yet, or NULL
+    bool holds_patiently;     // their last writer waits for a full thin pool
     bool has_unknown_changes; // from before: this node may have changed it and not synced
 
     // Of a file that is written (fs/files/receipts.h), or NULL. Lanes are not shown `written` then.
     struct receipts *receipts;
     bool lacks_receipts;    // for some of `written`
+    bool has_hole_records;  // and no others (rule 153)
     bool has_had_checksums; // in its records or offers, since it is open
     uint64_t receipt_round; // how often they were cleared
     uint64_t owed_ticket;   // as `ticket`, but of those that receipts cannot repeat
@@ -126,6 +130,8 @@ struct open_inode *open_inode_new_unlocked(struct volume *volume, uint64_t numbe
 // A reference over a wait; the last one gone with no handle left, the object is freed.
 void open_inode_get(struct open_inode *open);
 void open_inode_put(struct open_inode *open);
+// The blocks [first, end) were allocated for writes that may not come.
+void open_inode_note_ahead(struct open_inode *open, uint64_t first, uint64_t end);
 // Gives back what was allocated ahead behind the end. LOCK_INODE is held EXCLUSIVE. If that fails
 // it stays with the file, as after a crash. Waits.
 void open_inode_trim_ahead(struct open_inode *open);
@@ -183,6 +189,10 @@ void open_inode_end_writes(struct open_inode *open);
 
 // `run`, unwritten in the map, now holds `data`; NULL: there is to be no receipt for it.
 void open_inode_add_written(struct open_inode *open, const struct extent *run, const void *data);
+// The same where the file ends at byte `end`. A partial last block gets a record of its own, so
+// that the next append can change it.
+void open_inode_add_appended(struct open_inode *open, const struct extent *run, const void *data,
+                             uint64_t end);
 // The same for a copy of shared blocks, whose spare blocks are reserved.
 void open_inode_add_copy(struct open_inode *open, const struct pending_copy *copy,
                          const void *data);
@@ -209,7 +219,7 @@ bool open_inode_time_replaces(struct timespec written, struct timespec modified,
 
 // Whether a read's time is to be put into the inode: not by itself on a frozen volume (rule 24).
 bool open_inode_has_access(const struct open_inode *open);
-// Whether data or a size is in memory only.
+// Whether data or a size is in memory only, or a hole has a write-intent record.
 bool open_inode_has_unmapped(const struct open_inode *open);
 bool open_inode_is_dirty(const struct open_inode *open);
 // Whether it should be flushed soon, for its length.
@@ -231,3 +241,5 @@ int open_inode_flush_for_guest(struct open_inode *open);
 void open_inode_cut(struct open_inode *open, uint64_t size);
 // Gives up what could not be flushed: `error` is answered to the next fsync.
 void open_inode_discard(struct open_inode *open, int error);
+// Acknowledged writes are about to be given up: logs that, and keeps `error` for the next fsync.
+void open_inode_note_loss(struct open_inode *open, int error);

@@ -20,6 +20,7 @@
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
+#include "fs/files/held_appends.h"
 #include "fs/files/past_blocks.h"
 #include "fs/files/receipts.h"
 #include "fs/files/shown_extents.h"
@@ -399,7 +400,7 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
         if (commits)
             open->map_debt = (struct map_debt){0, 0};
         open->receipt_round++;
-        open->lacks_receipts = false;
+        open->lacks_receipts = open->has_hole_records = false;
         open->recorded_size = open->tail_size = 0;
     }
     if (result == 0)
@@ -410,10 +411,30 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     return flushed != 0 ? flushed : result;
 }
 
+// Appends that the LUN refuses must not keep the lock from going. They are given up only when a
+// commit has shown that the rest of the LUN works: otherwise the next worker stores them.
+static int store_or_discard_held(struct open_inode *open, struct inode *inode)
+{
+    int refusal = held_appends_store(open, inode);
+    if (refusal == 0)
+        return 0;
+    int result = flush_all(open, inode);
+    if (result == 0)
+        result = journal_commit_ticket(open->volume->journal, open->ticket);
+    if (!volume_may_continue(open->volume))
+        return refusal;
+    open_inode_note_loss(open, refusal);
+    held_appends_discard(open);
+    return result;
+}
+
 int open_inode_flush_so_far(struct open_inode *open, struct inode *inode)
 {
     if (open->volume->journal == NULL)
         return 0;
+    int result = store_or_discard_held(open, inode);
+    if (result != 0)
+        return result;
     if (open->receipts != NULL || open->copies.reserved_end != 0)
         open_inode_end_writes(open);
     if (open->receipts != NULL)

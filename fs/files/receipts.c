@@ -7,8 +7,11 @@
 
 #include "base/crc32c.h"
 #include "base/sabotage.h"
+#include "fs/allocator/allocator.h"
 #include "fs/data/data_io.h"
+#include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
+#include "fs/files/held_appends.h"
 #include "fs/files/intent_flag.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
@@ -66,6 +69,35 @@ void receipts_note_size(struct open_inode *open)
     open->recorded_size = is_added ? open->size : 0;
 }
 
+bool receipts_announce_held(struct open_inode *open)
+{
+    return open->receipts == NULL ||
+           first_writes_add_receipt(write_offers_of(open), open->receipts,
+                                    &(struct receipt){.flags = RECEIPT_HELD});
+}
+
+void receipts_settle_all(struct open_inode *open)
+{
+    if (open->receipts != NULL)
+        atomic_store(&open->receipts->settled_count, atomic_load(&open->receipts->count));
+}
+
+// On a full volume the repetition might lack a node for the map.
+bool receipts_can_take_hole(struct open_inode *open)
+{
+    return open->receipts != NULL && open->owner_lock == NULL && !allocator_is_short(open->volume);
+}
+
+bool receipts_note_hole(struct open_inode *open, uint64_t file_block, uint64_t block_count)
+{
+    const struct receipt receipt = {
+        .file_block = file_block, .volume_block = block_count, .flags = RECEIPT_HOLE};
+    bool is_added = open->receipts != NULL &&
+                    first_writes_add_receipt(write_offers_of(open), open->receipts, &receipt);
+    open->has_hole_records |= is_added;
+    return is_added;
+}
+
 // --- the next worker -----------------------------------------------------------------------------
 
 static bool is_settled(const struct receipts *receipts, uint32_t index)
@@ -94,6 +126,28 @@ static int restore_size(struct open_inode *open, struct inode *inode)
     pass_grow(&open->pass, open->size);
     atomic_store(&open->pass.modified_ns, last->volume_block);
     return 0;
+}
+
+// Without the flag another node has written the file since, perhaps there.
+static int restore_hole(struct open_inode *open, struct inode *inode, const struct receipt *receipt)
+{
+    if (!intent_flag_is_set(inode) || receipt->file_block > EXTENT_FILE_BLOCKS ||
+        receipt->volume_block > EXTENT_FILE_BLOCKS - receipt->file_block)
+        return -ESTALE;
+    if (SABOTAGE(memory_hole_forgotten))
+        return 0;
+    open->has_hole_records = true;
+    open_inode_note_write(open);
+    return file_blocks_discard(inode, receipt->file_block, receipt->volume_block);
+}
+
+static bool announces_held(const struct receipts *receipts)
+{
+    for (uint32_t i = 0; i < receipts->count; i++) {
+        if ((receipts->all[i].flags & RECEIPT_HELD) != 0)
+            return true;
+    }
+    return false;
 }
 
 // What lies behind the size was never answered.
@@ -217,6 +271,8 @@ static int is_replaced(struct open_inode *open, struct inode *inode, uint32_t in
 static int restore(struct open_inode *open, struct inode *inode, uint32_t index)
 {
     const struct receipt *receipt = &open->receipts->all[index];
+    if ((receipt->flags & RECEIPT_HOLE) != 0 && is_settled(open->receipts, index))
+        return restore_hole(open, inode, receipt);
     if (!is_in_file(open, inode, receipt))
         return 0;
     int result = is_replaced(open, inode, index);
@@ -235,6 +291,8 @@ int receipts_restore(struct open_inode *open, struct inode *inode)
         (receipts->version == 0 || receipts->version > RECEIPTS_VERSION || count > RECEIPTS_MAX))
         return -EPROTO;
     int result = restore_size(open, inode);
+    if (result == 0 && announces_held(receipts))
+        result = held_appends_restore(open, inode);
     for (uint32_t i = 0; i < count && result == 0; i++)
         result = restore(open, inode, SABOTAGE(receipt_copy_older_wins) ? i : count - 1 - i);
     return result;

@@ -41,6 +41,16 @@ bool receipts_note(struct open_inode *open, const struct extent *run, const void
 
 // The file has grown to `open->size`. Without a record, the next worker would not know.
 void receipts_note_size(struct open_inode *open);
+// Before appends are held (fs/files/held_appends.h). False: there is no room.
+bool receipts_announce_held(struct open_inode *open);
+// All records so far stand for acknowledged changes, on blocks that the file owns durably.
+void receipts_settle_all(struct open_inode *open);
+
+// A punch need not be committed if the next worker can repeat it (rule 153). The table then has
+// only such records, because a repetition would remove what was written there since.
+bool receipts_can_take_hole(struct open_inode *open);
+// The blocks are a hole now. False: there is no room.
+bool receipts_note_hole(struct open_inode *open, uint64_t file_block, uint64_t block_count);
 
 // Makes written what `open->receipts` and `ring`, those of an earlier worker, prove. `ring` may be
 // NULL. LOCK_INODE is held EXCLUSIVE, and the claim is that worker's. May be cut off and repeated.

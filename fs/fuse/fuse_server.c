@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -163,7 +164,7 @@ static void wind_down(void *argument)
         fuse_handles_note_current_pages(server);
     }
     // Only after the release: this commit may wait for a stalled LUN.
-    while (server->is_committing || server->is_maturing || server->is_retaking)
+    while (server->is_committing || fuse_deadlines_are_running(server) || server->is_retaking)
         wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
     // After an abort, or for the next worker; the kernel releases every handle before it unmounts.
     for (size_t i = 0; (handle = LIST_FIRST(&server->handles)) != NULL; i++) {
@@ -210,7 +211,7 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     server->volume = volume;
     server->state = config->state->state;
     server->held_locks = fuse_held_locks_new(server->state);
-    TAILQ_INIT(&server->young_handles);
+    fuse_deadlines_init(server);
     server->sweep_timer.fire = fuse_handles_sweep_timer;
     pthread_mutex_init(&server->readers_mutex, NULL);
     sem_init(&server->readers_stopped, 0, 0);
@@ -238,12 +239,20 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     fuse_remains_init(&server->remains);
     fuse_server_recall_init(server);
     inode_table_watch_losses(volume->inodes, fuse_handles_note_loss, server);
+    volume->held_pool = &server->held_pool;
+    server->held_pool = (struct held_pool){
+        .buffers = server->state->held_buffers,
+        .count = FUSE_STATE_HELD_BUFFERS,
+        .usable_count =
+            MIN(volume->options.held_bytes / HELD_BUFFER_BYTES, (uint64_t)FUSE_STATE_HELD_BUFFERS),
+    };
 }
 
 // Releases all but the threads and the mount.
 static void server_deinit(struct fuse_server *server)
 {
     inode_table_watch_losses(server->volume->inodes, NULL, NULL);
+    server->volume->held_pool = NULL;
     fuse_server_recall_deinit(server);
     if (server->session != NULL)
         fuse_session_destroy(server->session); // closes the connection

@@ -58,7 +58,12 @@ static int run_read(struct fuse_request *request)
 // Directories have no handle; what makes one durable is the commit of everything so far.
 static int run_sync(struct fuse_request *request)
 {
-    return operation_sync_volume(request->server->volume);
+    struct volume *volume = request->server->volume;
+    int result = operation_sync_volume(volume);
+    if (result != 0 || !volume->has_unreported_loss)
+        return result;
+    volume->has_unreported_loss = false;
+    return -EIO;
 }
 
 static const struct fuse_request_type read_type = {"readdir", run_read, fuse_reply_request_buffer,

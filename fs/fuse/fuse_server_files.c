@@ -277,6 +277,7 @@ static int run_write(struct fuse_request *request)
     open_file_set_flags(file, request->in.data.flags);
     // QEMU locks the images that it uses: a VM's write waits for a full pool, and a copy's fails.
     file->is_impatient = !request->handle->took_locks;
+    file->holds_appends = (request->in.data.flags & (O_DIRECT | O_DSYNC)) == 0;
     file->writes_whole = true; // the kernel turns a short asynchronous write into EIO
     int result = fuse_request_drop_privileges(request);
     if (result != 0)
@@ -323,7 +324,7 @@ static int run_allocate(struct fuse_request *request)
 {
     int result = fuse_request_drop_privileges(request);
     if (result == 0 && (request->in.range.mode & ~FALLOC_FL_KEEP_SIZE) != 0)
-        result = fuse_handle_prepare_change(request->server, request->handle);
+        result = fuse_handle_prepare_write(request->server, request->handle);
     if (result != 0)
         return result;
     request->changes_file = true;

@@ -4,7 +4,7 @@
 // A change that is acknowledged through a descriptor must survive the worker, or the descriptor
 // must not (rule 55). So each change is committed, or has a write-intent record, before it is
 // answered. There are two exceptions, for which the record says has_volatile_changes until the next
-// commit: a young descriptor (fuse_server_young.c), and the pages of a mapping without a lock.
+// commit: a young descriptor (fuse_server_deadlines.c), and the pages of a mapping without a lock.
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
@@ -164,6 +164,8 @@ static int settle(struct fuse_server *server, struct fuse_handle *handle)
 int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle,
                                    bool is_page_write)
 {
+    if ((handle->flags & O_DIRECT) == 0)
+        fuse_deadline_set(server, handle, FUSE_DEADLINE_BUSY);
     if (!server->config.outlives_worker)
         return 0;
     if (atomic_load(&handle->settles_changes) && (!is_page_write || handle->took_locks))
@@ -176,7 +178,7 @@ int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handl
 
 int fuse_handle_begin_settling(struct fuse_server *server, struct fuse_handle *handle)
 {
-    fuse_handle_end_youth(server, handle);
+    fuse_deadline_cancel(server, handle, FUSE_DEADLINE_YOUNG);
     atomic_store(&handle->settles_changes, true);
     int result = mark_file(server, handle); // a new file has got none yet
     return result != 0 ? result : settle(server, handle);
@@ -192,7 +194,8 @@ int fuse_handle_note_fresh(struct fuse_server *server, struct fuse_handle *handl
         return 0;
     if ((handle->flags & O_DIRECT) != 0)
         return fuse_handle_begin_settling(server, handle);
-    fuse_handle_begin_youth(server, handle);
+    atomic_store(&handle->settles_changes, false);
+    fuse_deadline_set(server, handle, FUSE_DEADLINE_YOUNG);
     return fuse_handle_acknowledge_change(server, handle, false);
 }
 
@@ -242,7 +245,8 @@ int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle
     handle->record->resume.seen = mark;
     if (kind == HOLDER_WRITER)
         atomic_store(&handle->has_marked, mark.claim_node_id == 0);
-    bool is_unsettled = handle->young_until_ns != 0 || handle->record->resume.has_volatile_changes;
+    bool is_unsettled = handle->deadlines[FUSE_DEADLINE_YOUNG].at_ns != 0 ||
+                        handle->record->resume.has_volatile_changes;
     return is_unsettled ? fuse_handle_begin_settling(server, handle) : 0;
 }
 
@@ -335,9 +339,7 @@ static int close_file(struct fuse_server *server, struct fuse_handle *handle)
 
 static void unlist(struct fuse_server *server, struct fuse_handle *handle)
 {
-    while (server->maturing_handle == handle)
-        wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
-    fuse_handle_end_youth(server, handle);
+    fuse_deadlines_end(server, handle);
     LIST_REMOVE(handle, link);
     LIST_REMOVE(handle, bucket_link);
     atomic_fetch_sub_explicit(&server->handle_count, 1, memory_order_relaxed);

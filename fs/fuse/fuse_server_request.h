@@ -45,6 +45,16 @@ static inline uint32_t fuse_handle_bucket(uint64_t inode)
     return (uint32_t)(inode * 0x9e3779b97f4a7c15u >> (64 - FUSE_HANDLE_BUCKET_BITS));
 }
 
+// fuse_server_deadlines.c
+enum fuse_deadline_kind { FUSE_DEADLINE_YOUNG, FUSE_DEADLINE_BUSY, FUSE_DEADLINE_KINDS };
+
+struct fuse_deadline_queue {
+    struct fuse_server *server;
+    TAILQ_HEAD(, fuse_handle) handles; // the earliest deadline first
+    struct fuse_handle *expiring;      // is not released meanwhile
+    bool is_running;
+};
+
 // An open file of the mount. Made and freed on the core, used by lanes in between: the kernel sends
 // a handle's RELEASE after all its other requests were answered.
 enum { LOCK_FILTER_SLOTS = 256 };
@@ -77,8 +87,10 @@ struct fuse_handle {
     _Atomic bool has_marked;               // other nodes can tell that it changes the file
     _Atomic bool awaits_locks;             // it continues once a reader has released its lock
     uint64_t volatile_count;               // how often a change was answered without that
-    uint64_t young_until_ns;               // 0: it is not young (fuse_server_young.c)
-    TAILQ_ENTRY(fuse_handle) young_link;
+    struct {
+        uint64_t at_ns; // 0: none
+        TAILQ_ENTRY(fuse_handle) link;
+    } deadlines[FUSE_DEADLINE_KINDS];
     // The file is set-user-id or set-group-id: a write by others than root must drop that, which
     // is the core's. As of the open, and of what this mount changed since.
     _Atomic bool has_set_id;
@@ -276,10 +288,9 @@ struct fuse_server {
     bool needs_commit, is_committing; // fuse_server_commit.c
     uint64_t next_commit_ns;
     struct environment_timer commit_timer;
-    struct wait_queue commit_gap;            // until that timer fires or the server stops
-    TAILQ_HEAD(, fuse_handle) young_handles; // the oldest first
-    struct fuse_handle *maturing_handle;     // is not released meanwhile
-    bool is_maturing;
+    struct wait_queue commit_gap; // until that timer fires or the server stops
+    struct fuse_deadline_queue deadlines[FUSE_DEADLINE_KINDS];
+    struct held_pool held_pool;
     bool has_unrestored;
     bool is_retaking;        // fuse_server_retake.c
     uint64_t retaking_inode; // its locks must not change meanwhile; 0: none
@@ -437,8 +448,15 @@ struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
 bool fuse_handles_are_exhausted(const struct fuse_server *server);
 // For a handle that has created or emptied its file: 0, or the error to answer.
 int fuse_handle_note_fresh(struct fuse_server *server, struct fuse_handle *handle);
-void fuse_handle_begin_youth(struct fuse_server *server, struct fuse_handle *handle);
-void fuse_handle_end_youth(struct fuse_server *server, struct fuse_handle *handle);
+void fuse_deadlines_init(struct fuse_server *server);
+bool fuse_deadlines_are_running(const struct fuse_server *server);
+// The handle's time of this kind begins now, perhaps again.
+void fuse_deadline_set(struct fuse_server *server, struct fuse_handle *handle,
+                       enum fuse_deadline_kind kind);
+void fuse_deadline_cancel(struct fuse_server *server, struct fuse_handle *handle,
+                          enum fuse_deadline_kind kind);
+// Cancels all of the handle's, and waits for those that are expiring.
+void fuse_deadlines_end(struct fuse_server *server, struct fuse_handle *handle);
 // Its changes so far, and each later one, outlive the worker. 0 or an error of the volume.
 int fuse_handle_begin_settling(struct fuse_server *server, struct fuse_handle *handle);
 // Before the core changes the file's contents through the handle, and before it writes through it:

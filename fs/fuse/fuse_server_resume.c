@@ -110,7 +110,7 @@ static void resume_group(struct resumption *resumption, struct group *group)
                                      });
     // The descriptors of an inode go together, and losing one erases evidence against the others.
     // So all are flagged first, in case this worker is killed, and all are lost before any wait.
-    bool is_decided = volume_check(server->volume) == 0 && !gate_has_ended(server->volume->gate);
+    bool is_decided = volume_may_continue(server->volume);
     for (size_t i = 0; i < group->count && is_decided; i++) {
         if (group->files[i].file == NULL)
             atomic_store(&group->records[i]->resume.has_volatile_changes, 1);
@@ -187,6 +187,7 @@ int fuse_server_resume(struct fuse_server *server)
     int result = volume_check_gate(volume);
     if (result != 0 && result != -EAGAIN)
         return result;
+    held_pool_forget_earlier(&server->held_pool);
     log_notice(volume->log, "open descriptors: %zu continue, %zu lost",
                resumption.count - resumption.lost_count, resumption.lost_count);
     return 0;

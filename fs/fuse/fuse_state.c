@@ -40,6 +40,10 @@ static void *map_aligned(int descriptor, size_t bytes)
 
 static int map_state(struct fuse_state_map *map, int descriptor)
 {
+    struct stat status;
+    if (fstat(descriptor, &status) != 0 || ((size_t)status.st_size < sizeof(*map->state) &&
+                                            ftruncate(descriptor, sizeof(*map->state)) != 0))
+        return -errno;
     void *memory = map_aligned(descriptor, sizeof(*map->state));
     if (memory == MAP_FAILED)
         return -errno;
@@ -53,8 +57,7 @@ int fuse_state_create(struct fuse_state_map *map)
     int descriptor = memfd_create("lunfs mount state", MFD_CLOEXEC);
     if (descriptor < 0)
         return -errno;
-    int result =
-        ftruncate(descriptor, sizeof(*map->state)) == 0 ? map_state(map, descriptor) : -errno;
+    int result = map_state(map, descriptor);
     if (result != 0) {
         close(descriptor);
         return result;

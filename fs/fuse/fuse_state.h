@@ -20,6 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/files/held_appends.h"
 #include "fs/files/live_inode.h"
 #include "fs/files/receipts.h"
 #include "fs/operations/resume.h"
@@ -34,6 +35,7 @@ enum {
     FUSE_STATE_FILES = 1 << 20,
     FUSE_STATE_LOCKS = 1 << 20,
     FUSE_STATE_RECEIPT_TABLES = 4096,
+    FUSE_STATE_HELD_BUFFERS = 64,
     // So many workers may end while they serve one request or reopen one file. Then it fails, in
     // case it is what makes them crash.
     FUSE_STATE_ATTEMPTS_MAX = 5,
@@ -101,6 +103,8 @@ struct fuse_state {
     struct receipts receipt_tables[FUSE_STATE_RECEIPT_TABLES];
     _Alignas(4096) uint8_t lane_buffers[FUSE_STATE_LANES][FUSE_STATE_REQUEST_BYTES];
     uint8_t slot_buffers[FUSE_STATE_SLOTS][FUSE_STATE_REQUEST_BYTES];
+    // They count only for a table that announces them, and its version guards them.
+    struct held_buffer held_buffers[FUSE_STATE_HELD_BUFFERS];
 };
 
 // A process's view of it.

@@ -20,6 +20,8 @@ bool receipts_add(struct receipts *receipts, const struct receipt *receipt)
     if (receipts_are_full(receipts))
         return false;
     if ((receipt->flags & RECEIPT_UNCHECKED) != 0)
+        receipts->version = RECEIPTS_VERSION_UNCHECKED;
+    else if ((receipt->flags & (RECEIPT_HELD | RECEIPT_HOLE)) != 0)
         receipts->version = RECEIPTS_VERSION;
     else if (count == 0 || receipts->version < RECEIPTS_VERSION_CHECKED)
         receipts->version = RECEIPTS_VERSION_CHECKED;
@@ -62,7 +64,7 @@ void receipts_drop(struct receipts *receipts, uint32_t count)
 
 bool receipts_have_ring(const struct receipts *receipts)
 {
-    return atomic_load(&receipts->count) > 0 && receipts->version == RECEIPTS_VERSION;
+    return atomic_load(&receipts->count) > 0 && receipts->version == RECEIPTS_VERSION_UNCHECKED;
 }
 
 bool receipts_announce_ring(struct receipts *receipts)

@@ -10,8 +10,10 @@
 
 enum {
     // Version 1 has no flags and no empty records, and version 2 no sizes. A table states version 4
-    // only while it has a record without a checksum, or its ring may have notes.
-    RECEIPTS_VERSION = 4,
+    // only while it has a record without a checksum, or its ring may have notes, and version 5 only
+    // while it has one of a hole or of held appends. No table has both kinds.
+    RECEIPTS_VERSION = 5,
+    RECEIPTS_VERSION_UNCHECKED = 4,
     RECEIPTS_VERSION_CHECKED = 3,
     RECEIPTS_MAX = 4096,
     RECEIPT_BLOCKS_MAX = 512, // of one record
@@ -23,6 +25,8 @@ enum {
     // No blocks: `file_block` is the file's size in bytes, and `volume_block` its mtime in ns.
     RECEIPT_SIZE = 4,
     RECEIPT_UNCHECKED = 8, // no checksum, because the LUN had no cache that could lose the data
+    RECEIPT_HELD = 16,     // no blocks: a buffer may have appends (fs/files/held_appends.h)
+    RECEIPT_HOLE = 32,     // no blocks: `volume_block` blocks from `file_block` on were punched
 };
 
 struct receipt {

@@ -213,6 +213,8 @@ int operation_sync_volume(struct volume *volume);
 // What this node acknowledged for the file outlives this process, if no power cut: a machine whose
 // disk it is goes on with the next one. Costs nothing if that is so already.
 int operation_settle_file(struct volume *volume, struct open_file *file);
+// The same by a commit. Unlike operation_sync_file, it leaves a write error for the next fsync.
+int operation_commit_file(struct volume *volume, struct open_file *file);
 
 struct claim_wish {
     struct disk_claim claim; // ours: node and export, not all 0; with `resumes` the generation, too

@@ -29,8 +29,11 @@
 #include "fs/files/intent_flag.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/receipts.h"
+#include "fs/files/write_offers.h"
 #include "fs/maps/work_slice.h"
 #include "fs/operations/operation_private.h"
+#include "fs/operations/write/recorded_space.h"
 #include "fs/volume/volume.h"
 #include "fs/walks/ahead_seek.h"
 
@@ -51,6 +54,9 @@ struct allocating {
     uint64_t missing;            // blocks, as far as they are checked
     struct written_ranges given; // what was a hole before this slice
     unsigned effort;             // of the step so far
+    bool keeps_size;
+    bool records_hole;    // the next worker can repeat this slice, which is the first (rule 153)
+    uint64_t owed_ticket; // of the file, before such a slice
 };
 
 static bool is_cut_short(struct work_slice *slice)
@@ -149,7 +155,8 @@ static int allocate_range(struct allocating *a)
         a->phase = EDGES;
     else if (result != -ERESTART)
         take_back(a);
-    a->open->ahead_first = a->open->ahead_end = 0; // what is there now was asked for
+    if (a->keeps_size && a->end > open_inode_size(a->open, a->inode))
+        a->open->ahead_first = a->open->ahead_end = 0; // what is there now was asked for
     return result;
 }
 
@@ -397,11 +404,27 @@ static bool takes_away(int mode)
     return (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0;
 }
 
+// A file with records of holes has nothing else in memory, so a series of punches needs no flush.
+static int prepare_hole_record(struct allocating *a)
+{
+    struct open_inode *open = a->open;
+    bool follows_hole =
+        open->has_hole_records && !first_writes_are_due(write_offers_of(open), open->receipts);
+    int result = follows_hole ? 0 : open_inode_flush(open, a->inode);
+    open->has_written = true;
+    if (result == 0)
+        result = intent_flag_raise(open, a->inode);
+    a->owed_ticket = open->owed_ticket;
+    return result;
+}
+
 // What is in memory is brought to the map, and nobody uses the range while it changes (rule 3).
 static int take_away(struct allocating *a, int mode)
 {
     open_inode_close_range(a->open, a->offset / BLOCK_BYTES, block_behind(a->end));
-    int result = open_inode_flush(a->open, a->inode);
+    a->records_hole = (mode & FALLOC_FL_PUNCH_HOLE) != 0 && a->phase == EDGES &&
+                      (a->offset | a->end) % BLOCK_BYTES == 0 && receipts_can_take_hole(a->open);
+    int result = a->records_hole ? prepare_hole_record(a) : open_inode_flush(a->open, a->inode);
     if (result == 0)
         result = (mode & FALLOC_FL_PUNCH_HOLE) != 0 ? punch_range(a) : zero_range(a);
     open_inode_open_range(a->open);
@@ -436,7 +459,35 @@ static bool may_meet_appends(struct allocating *a, int mode)
            intent_flag_is_foreign(a->open, a->inode);
 }
 
-static int allocate_loaded(struct allocating *a, int mode)
+// 1: the call is done without a transaction; 0: it is not; or an error.
+static int try_records(struct allocating *a, const struct open_file *file, int mode)
+{
+    if ((mode & FALLOC_FL_PUNCH_HOLE) == 0)
+        return a->phase == CHECKING
+                   ? recorded_space_zero(a->open, a->inode, a->offset, a->end, a->keeps_size)
+                   : 0;
+    // ahead_seek_finish_punch needs the flush of the usual way.
+    return file->shown_block == 0 ? recorded_space_punch(a->open, a->inode, a->offset, a->end) : 0;
+}
+
+static int change_blocks(struct allocating *a, int mode)
+{
+    // The repetition of a punch would take the new blocks away again.
+    int result =
+        a->open->has_hole_records && !takes_away(mode) ? open_inode_flush(a->open, a->inode) : 0;
+    if (!a->keeps_size)
+        open_inode_trim_hole(a->open, a->inode, a->offset);
+    if (result == 0)
+        result = takes_away(mode) ? take_away(a, mode) : allocate_range(a);
+    if (result == 0)
+        result = finish(a, mode);
+    if (result == 0 && a->records_hole &&
+        receipts_note_hole(a->open, a->offset / BLOCK_BYTES, (a->end - a->offset) / BLOCK_BYTES))
+        a->open->owed_ticket = a->owed_ticket;
+    return result;
+}
+
+static int allocate_loaded(struct allocating *a, const struct open_file *file, int mode)
 {
     if (may_meet_appends(a, mode))
         return -ETXTBSY;
@@ -446,10 +497,8 @@ static int allocate_loaded(struct allocating *a, int mode)
     if (result == 1)
         result = file_inline_to_block(a->inode);
     if (result == 0)
-        result = takes_away(mode) ? take_away(a, mode) : allocate_range(a);
-    if (result == 0)
-        result = finish(a, mode);
-    return result;
+        result = try_records(a, file, mode);
+    return result == 0 ? change_blocks(a, mode) : MIN(result, 0);
 }
 
 static int check_protection(const struct inode *inode, int mode)
@@ -491,7 +540,7 @@ static int run_slice(struct allocating *a, struct open_file *file, int mode,
     if (result == 0 && takes_away(mode) && a->open->pages.mappers > 0 && !zeros->is_added)
         recent_writes_add(&a->open->recent_writes, zeros, a->offset, NULL, length);
     if (result == 0)
-        result = allocate_loaded(a, mode);
+        result = allocate_loaded(a, file, mode);
     if (result == 0 && (mode & FALLOC_FL_PUNCH_HOLE) != 0)
         result = ahead_seek_finish_punch(file, &inode, a->offset, length);
     written_ranges_deinit(&a->given);
@@ -504,7 +553,10 @@ static int run_slice(struct allocating *a, struct open_file *file, int mode,
 int operation_allocate(struct volume *volume, struct open_file *file, int mode, uint64_t offset,
                        uint64_t length)
 {
-    struct allocating a = {.open = file->inode, .offset = offset, .end = offset + length};
+    struct allocating a = {.open = file->inode,
+                           .offset = offset,
+                           .end = offset + length,
+                           .keeps_size = (mode & FALLOC_FL_KEEP_SIZE) != 0};
     struct recent_write zeros = {.is_added = false};
     int result = check_request(mode, offset, length);
     if (result == 0)

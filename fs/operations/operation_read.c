@@ -14,6 +14,7 @@
 #include "fs/data/data_salvage.h"
 #include "fs/data/file_inline.h"
 #include "fs/files/file_map.h"
+#include "fs/files/held_appends.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -102,6 +103,8 @@ static int read_range(struct inode *inode, struct open_inode *open, uint64_t off
         result = read_blocks(inode, open, offset, length, buffer);
     if (result == 0 && offset % BLOCK_BYTES != 0)
         memmove(buffer, buffer + offset % BLOCK_BYTES, length);
+    if (result == 0)
+        held_appends_overlay(open, offset, buffer, length);
     return result;
 }
 

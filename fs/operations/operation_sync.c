@@ -74,22 +74,25 @@ static int settle_by_receipts(struct volume *volume, struct open_inode *open)
     return result;
 }
 
-int operation_settle_file(struct volume *volume, struct open_file *file)
+int operation_commit_file(struct volume *volume, struct open_file *file)
 {
     struct open_inode *open = file->inode;
-    int result = transaction_check_writable(volume);
-    if (result != 0)
+    if (transaction_check_writable(volume) != 0)
         return volume_check(volume);
-    if (has_receipts_for_all(open))
-        return settle_by_receipts(volume, open);
-    if (needs_flush(open, true))
-        result = open_inode_flush_unlocked(open);
+    int result = needs_flush(open, true) ? open_inode_flush_unlocked(open) : 0;
     struct moment now = moment_of(open);
     if (result == 0)
         result = journal_commit_ticket(volume->journal, now.ticket);
     if (result == 0)
         note_settled(open, now);
     return result;
+}
+
+int operation_settle_file(struct volume *volume, struct open_file *file)
+{
+    if (transaction_check_writable(volume) == 0 && has_receipts_for_all(file->inode))
+        return settle_by_receipts(volume, file->inode);
+    return operation_commit_file(volume, file);
 }
 
 int operation_sync_file(struct volume *volume, struct open_file *file, bool data_only)

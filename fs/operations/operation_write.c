@@ -5,6 +5,7 @@
 //     │ blocks of the range are mine (block_ranges)
 //     │ holes get unwritten blocks, ahead of what comes next
 //     │ whole blocks around the data: read, or zeros where nothing was written (rule 33)
+//     │ an append through a buffered descriptor? kept in memory (fs/files/held_appends.h), done
 //     │ others may own the blocks? copied with the data in them (fs/files/copy_on_write.h), done
 //     ├─ writes that neither grow the file nor share a block let the lock go here ─┐
 //     ▼                                                                            │ in flight
@@ -26,6 +27,7 @@
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/file_size.h"
+#include "fs/files/held_appends.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/intent_flag.h"
 #include "fs/files/log_stream.h"
@@ -35,266 +37,11 @@
 #include "fs/files/spare_blocks.h"
 #include "fs/files/write_offers.h"
 #include "fs/lanes/first_writes.h"
-#include "fs/maps/map_debts.h"
 #include "fs/operations/operation_private.h"
 #include "fs/operations/resume.h"
+#include "fs/operations/write/writing.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
-
-enum {
-    PIECE_BYTES_MAX = 1 << 20, // of one round
-    RUNS_MAX = PIECE_BYTES_MAX / BLOCK_BYTES + 1,
-    AHEAD_BLOCKS_MIN = 256,   // 1 MiB
-    AHEAD_BLOCKS_MAX = 16384, // 64 MiB
-    AHEAD_GROWTH = 4,
-    AHEAD_INSIDE_SHARE = 10, // of the stream so far
-    AHEAD_SHARED_SHARE = 4,  // of a file to which several nodes append
-};
-
-// One round of a write, at most PIECE_BYTES_MAX long.
-struct writing {
-    struct open_inode *open;
-    struct inode inode; // loaded while the lock is held
-    struct lock_set set;
-    uint64_t offset;
-    const uint8_t *data;
-    struct data_source *source; // of `data`, which is whole blocks of a disk then; may be NULL
-    size_t length;
-    uint64_t first_block, end_block;
-    uint64_t size; // of the file before it
-    struct block_range range;
-    bool is_impatient, is_whole; // as its open_file
-    bool is_page;                // written back by the kernel
-    bool is_part;                // of blocks: lanes are kept out
-    bool is_growing;             // the file
-    bool defers_copy;            // of shared blocks, if it comes to one
-    bool fills_gaps;             // that copy
-    bool has_failed_to_fill;
-    bool has_met_shared; // it has come to one
-    bool extends_tail;   // appends to a last block that has a record of its own
-    bool commits;        // instead of leaving write-intent records
-    bool is_unlocked;    // the lock went before the data
-    struct extent runs[RUNS_MAX];
-    unsigned run_count;
-    uint64_t ahead_blocks; // that a copy takes along
-    uint64_t early_ticket; // of spare blocks for later writes; 0: none
-    uint8_t *bounce;       // whole blocks, if the data are not
-};
-
-static uint64_t end_of(const struct writing *w)
-{
-    return w->offset + w->length;
-}
-
-// --- blocks ----------------------------------------------------------------------------------
-
-// Of a file that grows on and on. No run is longer than a group, and half of one is easily found.
-static uint64_t next_ahead(struct open_inode *open)
-{
-    uint64_t half_group = geometry_ag_block_count(&open->volume->geometry, 0) / 2;
-    uint64_t most = half_group < AHEAD_BLOCKS_MAX ? half_group : AHEAD_BLOCKS_MAX;
-    uint64_t wanted = open->ahead_blocks * AHEAD_GROWTH;
-    wanted = wanted < most ? wanted : most;
-    open->ahead_blocks = wanted > AHEAD_BLOCKS_MIN ? wanted : AHEAD_BLOCKS_MIN;
-    return open->ahead_blocks;
-}
-
-// Blocks inside the file are never given back, so a stream there gets only a share of its length.
-static uint64_t ahead_inside(uint64_t stream_blocks)
-{
-    uint64_t share = stream_blocks / AHEAD_INSIDE_SHARE;
-    share -= share < AHEAD_BLOCKS_MIN ? share : AHEAD_BLOCKS_MIN; // the caller rounds up
-    return share < AHEAD_BLOCKS_MAX ? share : AHEAD_BLOCKS_MAX;
-}
-
-// Inside a machine's disk blocks come from spare ones: it waits for one commit when many of these
-// are allocated, and for none when they are placed (fs/files/receipts.h).
-static bool takes_spare(const struct writing *w)
-{
-    return w->open->receipts != NULL && !w->is_growing;
-}
-
-static void provide_early(struct writing *w)
-{
-    if (w->early_ticket == 0)
-        w->early_ticket = spare_blocks_provide_early(&w->inode, w->open);
-}
-
-static int allocate(struct writing *w, uint64_t block, uint64_t wanted, uint64_t *allocated)
-{
-    struct open_inode *open = w->open;
-    struct extent spare;
-    *allocated = 0;
-    if (!takes_spare(w))
-        return file_blocks_allocate(&w->inode, block, wanted, allocated);
-    uint64_t owed_ticket = open->owed_ticket;
-    int result = spare_blocks_provide_batch(&w->inode, open, &spare);
-    if (result != 0)
-        return result;
-    open_inode_note_aside(open);
-    spare.block_count = spare.block_count < wanted ? spare.block_count : wanted;
-    spare_blocks_note_use(open, &spare);
-    // Each block may get a record, which the next worker would place by itself.
-    bool is_covered = spare_blocks_cover(&w->inode, open, 2 * spare.block_count);
-    if (!SABOTAGE(receipt_for_unowned))
-        owed_ticket = open->owed_ticket;
-    result = spare_blocks_place(&w->inode, &spare, block);
-    if (is_covered)
-        open->owed_ticket = owed_ticket;
-    if (result != 0)
-        return result;
-    if (block != open->placed_end)
-        open->placed_first = block;
-    open->placed_end = block + spare.block_count;
-    *allocated = spare.block_count;
-    provide_early(w);
-    return 0;
-}
-
-// What to allocate for `needed` blocks at the start of a hole.
-static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed, uint64_t hole)
-{
-    struct open_inode *open = w->open;
-    uint64_t wanted = needed;
-    if (allocator_is_short(open->volume))
-        return needed;
-    bool goes_on = w->offset == open->next_offset && w->offset > 0 && !takes_spare(w);
-    if (goes_on && w->is_growing) {
-        wanted = next_ahead(open);
-    } else if (w->offset == w->size && open_inode_has_rivals(open)) {
-        // Nodes that append in turn would each allocate single blocks in their own groups. What is
-        // left over stays with the file once the lock has gone, so it is little.
-        uint64_t share = w->size / BLOCK_BYTES / AHEAD_SHARED_SHARE;
-        wanted = needed + (share < AHEAD_BLOCKS_MIN ? share : AHEAD_BLOCKS_MIN);
-    } else if (!w->is_growing) {
-        // Inside the file, up to a multiple: what is written next to it later finds its place.
-        uint64_t size_blocks = w->size / BLOCK_BYTES;
-        uint64_t last = block;
-        if (goes_on)
-            last += needed - 1 + ahead_inside((w->offset - open->stream_offset) / BLOCK_BYTES);
-        else if (takes_spare(w) && block == open->placed_end) // I/O threads wrote the stream
-            last += ahead_inside(block - open->placed_first);
-        uint64_t end = (last / AHEAD_BLOCKS_MIN + 1) * AHEAD_BLOCKS_MIN;
-        wanted = (end < size_blocks ? end : size_blocks) - block;
-    }
-    if (wanted < needed || wanted > FORMAT_BLOCK_COUNT_MAX)
-        wanted = needed;
-    return wanted < hole ? wanted : hole;
-}
-
-static void note_ahead(struct writing *w, uint64_t first, uint64_t end)
-{
-    struct open_inode *open = w->open;
-    if (end <= w->end_block && !(w->is_whole && w->is_growing)) // such a write may still fail
-        return;
-    if (open->ahead_end == 0 || first < open->ahead_first)
-        open->ahead_first = first;
-    if (end > open->ahead_end)
-        open->ahead_end = end;
-}
-
-// A write in the middle of a hole takes what stands before it, too, from a multiple on: a file that
-// is written at random has runs of that length in the end, and not one for each write. 0 also if
-// there is nothing before it, or no space for so much; then `*allocated` is 0.
-static int fill_before(struct writing *w, const struct extent *hole, uint64_t *allocated)
-{
-    uint64_t first = hole->file_block / AHEAD_BLOCKS_MIN * AHEAD_BLOCKS_MIN, behind;
-    bool goes_on = w->is_growing || w->offset == w->open->next_offset;
-    *allocated = 0;
-    if (goes_on || first == hole->file_block || allocator_is_short(w->open->volume))
-        return 0;
-    int result = extent_map_end(&w->inode, first, hole->file_block, &behind);
-    if (result != 0 || behind >= hole->file_block)
-        return result;
-    uint64_t before = hole->file_block - behind;
-    uint64_t wanted = blocks_ahead(w, hole->file_block, 1, hole->block_count) + before;
-    result = allocate(w, behind, wanted, allocated);
-    return result == -ENOSPC || result == -EDQUOT ? 0 : result;
-}
-
-static int fill_hole(struct writing *w, const struct extent *hole)
-{
-    uint64_t block = hole->file_block, allocated;
-    uint64_t needed = w->end_block - block;
-    if (needed > hole->block_count)
-        needed = hole->block_count;
-    uint64_t wanted = blocks_ahead(w, block, needed, hole->block_count);
-    int result = allocate(w, block, wanted, &allocated);
-    // Of what its owners may still have, all is for this write.
-    while (result == -EDQUOT && wanted > 1) {
-        wanted = wanted > needed ? needed : wanted / 2;
-        result = allocate(w, block, wanted, &allocated);
-    }
-    if (result == 0)
-        note_ahead(w, block, block + allocated);
-    return result;
-}
-
-static void take_run(struct writing *w, const struct extent *run)
-{
-    CHECK(w->run_count < RUNS_MAX);
-    w->runs[w->run_count] = *run;
-    uint64_t left = w->end_block - run->file_block;
-    if (run->block_count > left)
-        w->runs[w->run_count].block_count = left;
-    w->run_count++;
-}
-
-// The volume is full behind the runs so far, or a quota used up.
-static int shorten(struct writing *w, uint64_t end_block, int error)
-{
-    if (end_block * BLOCK_BYTES <= w->offset || (error != 0 && w->is_whole))
-        return error;
-    w->end_block = end_block;
-    w->length = end_block * BLOCK_BYTES - w->offset;
-    return 0;
-}
-
-static bool should_fill(struct writing *w)
-{
-    w->fills_gaps =
-        !w->has_failed_to_fill && copy_on_write_should_fill(&w->inode, w->open, w->first_block);
-    return w->fills_gaps;
-}
-
-// All blocks of the range into `runs`, up to the first one that others may own; `*is_shared` if
-// that is where the range begins, or in a hole that is copied with such blocks.
-static int map_blocks(struct writing *w, bool *is_shared)
-{
-    *is_shared = w->fills_gaps = false;
-    w->run_count = 0;
-    for (uint64_t block = w->first_block; block < w->end_block;) {
-        struct extent run;
-        int result = file_map_lookup(&w->inode, w->open, block, &run);
-        if (result == 0 && run.state == EXTENT_HOLE) {
-            uint64_t allocated;
-            *is_shared = block == w->first_block && should_fill(w);
-            if (*is_shared)
-                return 0;
-            result = fill_before(w, &run, &allocated);
-            if (result == 0 && allocated == 0)
-                result = fill_hole(w, &run);
-            if (result == -ENOSPC || result == -EDQUOT)
-                return shorten(w, block, result);
-            if (result == 0)
-                continue;
-        }
-        if (result == 0 && run.state == EXTENT_UNWRITTEN_RUN && run.is_frozen &&
-            !SABOTAGE(space_writes_in_shared_leaf))
-            result = map_debts_own_leaf(&w->inode, block, false); // rule 94
-        if (result == 0 && run.is_shared)
-            result = copy_on_write_claim(&w->inode, w->open, &run);
-        if (result != 0)
-            return result;
-        if (run.is_shared) {
-            *is_shared = block == w->first_block;
-            return *is_shared ? 0 : shorten(w, block, 0);
-        }
-        take_run(w, &run);
-        block += w->runs[w->run_count - 1].block_count;
-    }
-    return 0;
-}
 
 // --- whole blocks ----------------------------------------------------------------------------
 
@@ -432,27 +179,22 @@ static void note_mtime(const struct writing *w, uint64_t mtime_ns)
         progress->append_mtime_ns = mtime_ns;
 }
 
-// A partial last block gets a record of its own, so that the next append can change it.
-static void note_first_write(struct writing *w, struct extent run)
+static void note_first_write(struct writing *w, const struct extent *run)
+{
+    if (w->commits)
+        open_inode_add_written(w->open, run, NULL);
+    else if (w->is_growing)
+        open_inode_add_appended(w->open, run, bytes_of(w, run), end_of(w));
+    else
+        open_inode_add_written(w->open, run, bytes_of(w, run));
+}
+
+static void note_position(const struct writing *w)
 {
     struct open_inode *open = w->open;
-    struct extent tail = run;
-    if (w->commits) {
-        open_inode_add_written(open, &run, NULL);
-        return;
-    }
-    bool has_tail = open->receipts != NULL && w->is_growing && end_of(w) % BLOCK_BYTES != 0 &&
-                    run.file_block + run.block_count == w->end_block;
-    run.block_count -= has_tail;
-    if (run.block_count > 0)
-        open_inode_add_written(open, &run, bytes_of(w, &run));
-    if (!has_tail)
-        return;
-    tail.file_block += run.block_count;
-    tail.volume_block += run.block_count;
-    tail.block_count = 1;
-    open_inode_add_written(open, &tail, bytes_of(w, &tail));
-    open->tail_size = end_of(w);
+    if (w->offset != open->next_offset)
+        open->stream_offset = w->offset;
+    open->next_offset = end_of(w);
 }
 
 static void note_written(struct writing *w)
@@ -462,13 +204,11 @@ static void note_written(struct writing *w)
         open->tail_size = end_of(w);
     for (unsigned i = 0; i < w->run_count; i++) {
         if (w->runs[i].state == EXTENT_UNWRITTEN_RUN)
-            note_first_write(w, w->runs[i]);
+            note_first_write(w, &w->runs[i]);
     }
     open_inode_note_write(open);
     note_mtime(w, atomic_load(&open->pass.modified_ns));
-    if (w->offset != open->next_offset)
-        open->stream_offset = w->offset;
-    open->next_offset = end_of(w);
+    note_position(w);
 }
 
 // What must happen under the lock, if it is still held.
@@ -489,6 +229,87 @@ static int end_unlocked(struct writing *w, int result)
     inode_table_drained(open->table);
     open_inode_put(open);
     return result;
+}
+
+// --- held appends (rule 152) -----------------------------------------------------------------
+
+// Longer writes of whole blocks gain too little for being copied.
+enum { HELD_WRITE_BYTES_MAX = 256 << 10 };
+
+// Another node that asks for the lock again and again would find each append still to be stored.
+static bool should_hold(const struct writing *w)
+{
+    const struct open_inode *open = w->open;
+    return w->holds && w->offset >= w->size && open->owner_lock == NULL &&
+           (w->length <= HELD_WRITE_BYTES_MAX || (w->offset | w->length) % BLOCK_BYTES != 0) &&
+           !open_inode_has_rivals(open) && (open->held != NULL || held_appends_can_begin(open));
+}
+
+// Afterwards the write continues the held bytes, or nothing is held.
+static int prepare_holding(struct writing *w)
+{
+    struct open_inode *open = w->open;
+    if (w->holds && held_appends_continue_at(open, w->offset) && w->offset == w->size)
+        return held_appends_make_room(open, &w->inode);
+    if (w->holds) { // their records could fill the table
+        write_offers_end(open);
+        open_inode_end_writes(open);
+    }
+    return SABOTAGE(memory_held_overtaken) ? 0 : held_appends_store(open, &w->inode);
+}
+
+// How many bytes of the write go into the file's last block, if that is not held.
+static size_t head_bytes(const struct writing *w)
+{
+    bool has_head = w->open->held == NULL && w->first_block * BLOCK_BYTES < w->size;
+    return has_head ? MIN(w->length, BLOCK_BYTES - w->offset % BLOCK_BYTES) : 0;
+}
+
+static bool has_only_new_blocks(const struct writing *w)
+{
+    uint64_t first_block = w->first_block + (head_bytes(w) > 0);
+    for (unsigned i = 0; i < w->run_count; i++) {
+        if (extent_end(&w->runs[i]) > first_block && w->runs[i].state != EXTENT_UNWRITTEN_RUN)
+            return false;
+    }
+    return first_block < w->end_block;
+}
+
+// As a write of its own, but the file does not grow: an append is there whole or not at all.
+static int write_head(struct writing *w, size_t length)
+{
+    const size_t whole_length = w->length;
+    w->length = length;
+    w->end_block = w->first_block + 1;
+    w->runs[0].block_count = w->run_count = 1;
+    w->is_part = shares_blocks(w);
+    int result = transfer_data(w);
+    if (result == 0 && w->runs[0].state == EXTENT_UNWRITTEN_RUN)
+        note_first_write(w, &w->runs[0]);
+    w->length = whole_length;
+    return result;
+}
+
+// -EAGAIN: no buffer is left, and the write is to be done in the usual way.
+static int write_held(struct writing *w)
+{
+    struct open_inode *open = w->open;
+    const size_t head = head_bytes(w);
+    int result = head > 0 && !w->has_written_head ? write_head(w, head) : 0;
+    if (result == 0 && open->receipts != NULL && !SABOTAGE(memory_held_unowned))
+        result = journal_commit_ticket(open->volume->journal, open->owed_ticket);
+    if (result != 0)
+        return result;
+    open_inode_note_write(open);
+    const uint64_t modified_ns = atomic_load(&open->pass.modified_ns);
+    note_mtime(w, modified_ns);
+    receipts_settle_all(open);
+    if (!held_appends_add(open, w->offset + head, w->data + head, w->length - head, modified_ns))
+        return -EAGAIN;
+    open->holds_patiently = !w->is_impatient;
+    open->writes_in_place = false;
+    note_position(w);
+    return 0;
 }
 
 // --- one round -------------------------------------------------------------------------------
@@ -524,7 +345,7 @@ static struct copy_patch patch_of(const struct writing *w)
 static int transfer_copy(struct writing *w, struct copy *copy)
 {
     uint64_t end;
-    provide_early(w);
+    writing_provide_early(w);
     w->open->writes_in_place = false;
     begin_unlocked(w);
     int result = copy_on_write_transfer(w->open, copy, &end);
@@ -568,7 +389,8 @@ static int end_receipts(struct writing *w)
                        range.file_block < w->end_block && !receipts_allow_overwrites(w->open) &&
                        !SABOTAGE(receipt_overwritten);
     bool is_due = first_writes_are_due(write_offers_of(w->open), w->open->receipts) ||
-                  open_inode_is_scattered(w->open, &w->inode);
+                  open_inode_is_scattered(w->open, &w->inode) ||
+                  (w->open->has_hole_records && !SABOTAGE(memory_hole_after_write));
     w->extends_tail = has_receipt && !is_due && w->offset == w->size &&
                       w->size == w->open->tail_size && w->size % BLOCK_BYTES != 0;
     return (has_receipt && !w->extends_tail) || is_due ? open_inode_flush_so_far(w->open, &w->inode)
@@ -578,7 +400,7 @@ static int end_receipts(struct writing *w)
 // A write that an I/O thread could have done is likely to be followed by others near it.
 static int offer_neighbours(struct writing *w)
 {
-    if (!takes_spare(w) || w->runs[0].state != EXTENT_UNWRITTEN_RUN ||
+    if (!writing_takes_spare(w) || w->runs[0].state != EXTENT_UNWRITTEN_RUN ||
         (w->offset | w->length) % BLOCK_BYTES != 0)
         return 0;
     return write_offers_make(w->open, &w->inode, w->first_block, w->end_block);
@@ -605,12 +427,14 @@ static bool should_commit(const struct writing *w)
 static int write_range(struct writing *w)
 {
     bool is_shared = false;
-    int result = end_receipts(w);
+    int result = prepare_holding(w);
+    if (result == 0)
+        result = end_receipts(w);
     if (result == 0)
         result = zero_old_tail(w);
     if (result == 0)
-        result = map_blocks(w, &is_shared);
-    if (is_shared && (w->fills_gaps || should_fill(w)))
+        result = writing_map_blocks(w, &is_shared);
+    if (is_shared && (w->fills_gaps || writing_should_fill(w)))
         w->defers_copy = false;
     if (result == 0 && is_shared && w->defers_copy)
         w->defers_copy = spare_blocks_cover(&w->inode, w->open, SPARE_BLOCKS_ITEMS_OF_A_RECORD);
@@ -622,6 +446,10 @@ static int write_range(struct writing *w)
         result = offer_neighbours(w);
     if (result != 0)
         return result;
+    if (w->holds && !is_shared && has_only_new_blocks(w))
+        return write_held(w);
+    if (w->holds && w->open->held != NULL) // its blocks are planned as unwritten
+        return -EAGAIN;
     if (is_shared)
         return w->defers_copy ? write_copied_unlocked(w) : write_copied(w);
     w->is_part = shares_blocks(w);
@@ -668,10 +496,17 @@ static int write_held_range(struct writing *w)
 {
     struct copy_patch patch = patch_of(w);
     struct copy copy;
-    if (takes_spare(w) && !receipts_allow_overwrites(w->open) &&
+    if (writing_takes_spare(w) && !receipts_allow_overwrites(w->open) &&
         copy_on_write_plan_again(&w->inode, w->open, &patch, &copy))
         return transfer_copy(w, &copy);
     int result = write_range(w);
+    if (result == -EAGAIN && w->holds) {
+        free(w->bounce);
+        w->bounce = NULL;
+        w->holds = w->is_part = false;
+        w->end_block = howmany(end_of(w), BLOCK_BYTES);
+        result = write_range(w);
+    }
     w->has_failed_to_fill =
         w->fills_gaps && (result == -ENOSPC || result == -EDQUOT || result == -ERROR_JOURNAL_FULL);
     if (w->has_failed_to_fill)
@@ -686,6 +521,7 @@ static int write_blocks(struct writing *w)
     w->end_block = (end_of(w) + BLOCK_BYTES - 1) / BLOCK_BYTES;
     w->size = open_inode_size(w->open, &w->inode);
     w->is_growing = end_of(w) > w->size;
+    w->holds = should_hold(w);
     open_inode_trim_hole(w->open, &w->inode, w->offset);
     int result = open_inode_publish(w->open, &w->inode, w->first_block, w->end_block);
     if (result == 0)
@@ -721,8 +557,9 @@ static int write_locked(struct writing *w)
         return write_inline(w);
     if (result == 0)
         result = file_is_inline(&w->inode);
+    w->has_written_head = result == 1 && w->holds && w->offset == inode_size(&w->inode);
     if (result == 1)
-        result = file_inline_to_block(&w->inode);
+        result = file_inline_to_block_with(&w->inode, w->data, w->has_written_head ? w->length : 0);
     return result != 0 ? result : write_blocks(w);
 }
 
@@ -786,6 +623,7 @@ static ssize_t write_round(struct open_file *file, struct recent_write *recent, 
     w->data = data;
     w->source = source;
     w->is_page = is_page;
+    w->holds = file->holds_appends && !is_page;
     w->set.flags = is_page ? LOCK_FOR_KERNEL_WRITE : 0;
     int result =
         live_inode_acquire(&w->inode, &w->set, w->open->volume, w->open->number, LOCK_EXCLUSIVE);

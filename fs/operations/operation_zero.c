@@ -12,6 +12,7 @@
 #include "base/sabotage.h"
 #include "fs/data/data_io.h"
 #include "fs/files/file_map.h"
+#include "fs/files/held_appends.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/write_offers.h"
 #include "fs/operations/operation_private.h"
@@ -47,7 +48,9 @@ static int zero_next(struct inode *inode, struct open_inode *open, void *context
     if (!SABOTAGE(zero_beside_writes))
         open_inode_end_writes(open);
     write_offers_end(open);
-    int result = find_unwritten(inode, open, *offset / BLOCK_BYTES, &run);
+    int result = held_appends_store(open, inode);
+    if (result == 0)
+        result = find_unwritten(inode, open, *offset / BLOCK_BYTES, &run);
     if (result == 0 && run.block_count == 0)
         *offset = OPERATION_FILE_END;
     if (result != 0 || run.block_count == 0)

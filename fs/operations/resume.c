@@ -5,6 +5,7 @@
 #include <fcntl.h>
 
 #include "base/sabotage.h"
+#include "fs/files/held_appends.h"
 #include "fs/files/intent_flag.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -66,15 +67,20 @@ static int attach_locked(struct open_inode *open, struct inode *inode, struct re
     if (open->receipts != NULL || open->owner_lock != NULL)
         return -EEXIST;
     open_inode_drain(open);
+    int result = held_appends_store(open, inode);
+    if (result != 0)
+        return result;
     open->receipts = receipts;
     open->has_written = true;
     open->may_have_flag |= intent_flag_is_set(inode);
     open->lacks_receipts = !written_ranges_is_empty(&open->written);
-    int result = redeem(open, inode);
+    result = redeem(open, inode);
     if (result == 0)
         result = open_inode_publish(open, inode, 0, 0);
-    if (result != 0) // no flush may clear records that were not redeemed
+    if (result != 0) { // no flush may clear records that were not redeemed
         open->receipts = NULL;
+        open->has_hole_records = false;
+    }
     return result;
 }
 
@@ -97,13 +103,12 @@ void operation_detach_receipts(struct volume *volume, struct open_file *file)
     struct open_inode *open = file->inode;
     int result = 0;
     write_offers_end(open);
-    while (result == 0 && volume_check(volume) == 0 &&
-           (!written_ranges_is_empty(&open->written) || open->has_size ||
-            write_offers_have_results(open))) {
+    while (result == 0 && volume_check(volume) == 0 && open_inode_has_unmapped(open)) {
         result = open_inode_flush_unlocked(open);
         write_offers_end(open);
     }
     open->receipts = NULL;
+    open->has_hole_records = false;
     if (volume_check(volume) == 0)
         journal_commit_ticket(volume->journal, open->ticket);
 }

@@ -24,6 +24,7 @@
 struct allocator;
 struct borrower;
 struct cache;
+struct held_pool;
 struct freeze;
 struct freeze_gate;
 struct glimpses;
@@ -48,6 +49,7 @@ struct volume_options {
     bool strict_atime;       // else relatime
     bool no_atime, no_directory_atime;
     uint64_t cache_bytes;   // of metadata kept in memory; 0: CACHE_BYTES_DEFAULT
+    uint64_t held_bytes;    // of appends that are acknowledged from memory
     uint32_t shown_extents; // of a file that lanes are shown at once; 0: SHOWN_EXTENTS_MAX
     uint32_t shown_bytes;   // of the maps of all lanes; 0: half of the cache
     bool shares_small_maps; // a clone of any file shares its map, which lets tests use small ones
@@ -162,4 +164,9 @@ static inline int volume_check_gate(const struct volume *volume)
     if (gate_has_ended(volume->gate))
         return -ERROR_STATE_ENDED;
     return gate_is_open(volume->gate, environment_boot_ns(volume->environment)) ? 0 : -EAGAIN;
+}
+// Whether this incarnation has not ended. If it has, what it acknowledged is the next one's.
+static inline bool volume_may_continue(const struct volume *volume)
+{
+    return volume->failure == 0 && !gate_has_ended(volume->gate);
 }

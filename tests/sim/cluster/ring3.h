@@ -36,6 +36,7 @@
 #include "dlm/message.h"
 #include "fs/admin/volume_luns.h"
 #include "fs/cluster/fencing/lease.h"
+#include "fs/files/held_appends.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/io_retry.h"
@@ -328,6 +329,8 @@ struct ring3_machine {
     uint64_t still_since_ns, still_until_ns, unheard_until_ns;
     uint64_t woke_ns; // from that; 0: never
     struct world_event awake, heard;
+    struct held_pool held_pool; // outlives its lives
+    uint64_t appended_inode;    // of ring3_rejoin.c: the next life keeps its buffer
 };
 
 // ring3_still.c. Until a moment of the world; false: it cannot now.

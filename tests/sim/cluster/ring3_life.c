@@ -215,6 +215,11 @@ static int start(struct ring3_life *life)
     if (result != 0)
         return result;
     inode_table_set_waker(life->volume->inodes, wake_core, life);
+    struct held_pool *pool = life->volume->held_pool = &life->machine->held_pool;
+    for (unsigned i = 0; i < pool->count; i++) {
+        if (pool->buffers[i].inode != life->machine->appended_inode)
+            pool->buffers[i].inode = 0;
+    }
     gated_device_on_conflict(life->gated, shut_out, life);
     gated_device_on_conflict(life->recovery, shut_out, life);
     ring3_ranges_start(life);

@@ -6,7 +6,7 @@
 // node reads, clones and defragments each file (rule 76). A descriptor that continues in a new life
 // must
 //
-//   - find every write that was acknowledged through it;
+//   - find every write and every hole that was acknowledged through it (rules 152 and 153);
 //   - not have had another holder of its lock in between;
 //
 // and one that is not young must continue if no other process has written or locked the image.
@@ -21,6 +21,7 @@
 #include "base/memory.h"
 #include "dlm/dlm.h"
 #include "fs/cluster/cluster.h"
+#include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/receipts.h"
 #include "fs/locks/dlm_service.h"
@@ -65,6 +66,9 @@ struct process {
     uint64_t last_block;
     uint64_t appended, salt; // bytes behind FILE_BYTES; what makes them differ from earlier ones
     uint64_t acknowledged[BLOCKS], asked[BLOCKS]; // 0: not written through this descriptor
+    bool is_punched[BLOCKS];
+    bool is_zeroed[APPENDED_BYTES_MAX / BLOCK_BYTES]; // appended by fallocate
+    bool holds;                                       // its appends
 };
 
 static uint64_t draw(const struct process *process, uint64_t bound)
@@ -96,11 +100,20 @@ static void note_view(void *context, const struct dlm_view *view)
         view_history_add(&process->views, view->epoch, incarnations, view->member_count);
 }
 
+static void note_loss(void *context, uint64_t inode)
+{
+    struct process *process = context;
+    if (inode == process->image->inode)
+        process->record.has_volatile_changes = 1;
+}
+
 static void adopt(struct process *process, struct ring3_life *life, struct open_file *file)
 {
     process->handle = ring3_handle_new(life, file, NULL, O_RDWR);
     if (process->locks)
         dlm_service_watch_views(cluster_locks(life->cluster), note_view, process);
+    else
+        inode_table_watch_losses(life->volume->inodes, note_loss, process);
 }
 
 static void forget_handle(struct process *process)
@@ -108,6 +121,8 @@ static void forget_handle(struct process *process)
     struct ring3_life *life = process->handle->life;
     if (process->locks && life->cluster != NULL && life->range_locks != NULL)
         dlm_service_watch_views(cluster_locks(life->cluster), NULL, NULL);
+    if (!process->locks && life->volume != NULL && life->volume->inodes != NULL)
+        inode_table_watch_losses(life->volume->inodes, NULL, NULL);
     ring3_handle_free(process->handle);
     process->handle = NULL;
 }
@@ -162,11 +177,22 @@ static void close_file(struct process *process, struct ring3_life *life)
     process->is_open = false;
 }
 
+// As the worker does once it has resumed all descriptors.
+static void forget_held(const struct process *process)
+{
+    const struct held_pool *pool = &process->machine->held_pool;
+    for (unsigned i = 0; i < pool->count && !process->locks; i++) {
+        if (pool->buffers[i].inode == process->image->inode)
+            pool->buffers[i].inode = 0;
+    }
+}
+
 // What earlier descriptors appended goes.
 static int cut_back(struct process *process, struct volume *volume)
 {
     struct attributes sized = {.stat = {.st_size = FILE_BYTES}};
     process->appended = 0;
+    memset(process->is_zeroed, 0, sizeof(process->is_zeroed));
     process->salt = draw(process, UINT8_MAX);
     return operation_set_attributes(volume, process->image->inode, &sized, SET_SIZE, &sized);
 }
@@ -178,6 +204,9 @@ static void open_file(struct process *process, struct ring3_life *life)
     if (operation_open(life->volume, image->inode, O_RDWR, &file) != 0)
         return;
     adopt(process, life, file);
+    forget_held(process);
+    process->holds = draw(process, 4) != 0;
+    memset(process->is_punched, 0, sizeof(process->is_punched));
     process->record = (struct resume_record){
         .inode = image->inode, .generation = image->generation, .flags = O_RDWR};
     process->has_receipts = false;
@@ -231,18 +260,22 @@ static void maintain(struct process *process, struct volume *volume)
 
 // --- writing -------------------------------------------------------------------------------------
 
+static int attach(struct process *process, struct volume *volume)
+{
+    if (process->is_young || process->has_receipts)
+        return 0;
+    receipts_clear(&process->receipts);
+    process->has_receipts = true;
+    return operation_attach_receipts(volume, process->handle->open, &process->receipts);
+}
+
 static int write_at(struct process *process, struct volume *volume, uint64_t offset,
                     const void *data, size_t length)
 {
     struct open_file *file = process->handle->open;
-    if (!process->is_young && !process->has_receipts) {
-        receipts_clear(&process->receipts);
-        process->has_receipts = true;
-        int result = operation_attach_receipts(volume, file, &process->receipts);
-        if (result != 0)
-            return result;
-    }
-    return (int)operation_write(volume, file, offset, data, length);
+    int result = attach(process, volume);
+    file->holds_appends = process->holds && draw(process, 8) != 0;
+    return result != 0 ? result : (int)operation_write(volume, file, offset, data, length);
 }
 
 static int write_block(struct process *process, struct volume *volume, uint64_t block)
@@ -254,20 +287,59 @@ static int write_block(struct process *process, struct volume *volume, uint64_t 
 
 static uint8_t appended_byte(const struct process *process, uint64_t index)
 {
-    return (uint8_t)(1 + (index + process->salt) % (UINT8_MAX - 4));
+    return process->is_zeroed[index / BLOCK_BYTES]
+               ? 0
+               : (uint8_t)(1 + (index + process->salt) % (UINT8_MAX - 4));
+}
+
+// `when` completes "the descriptor on a node".
+static void verify_appends(struct process *process, struct ring3_life *life, const char *when)
+{
+    CLEANUP_FREE uint8_t *bytes = block_buffer_new(APPENDED_BYTES_MAX + 2 * BLOCK_BYTES);
+    uint64_t appended = process->is_young ? 0 : process->appended;
+    ssize_t got = operation_read(life->volume, process->handle->open, FILE_BYTES, bytes, appended);
+    for (uint64_t i = 0; got >= 0 && i < appended && ring3_life_may_answer(life); i++) {
+        if ((uint64_t)got <= i || bytes[i] != appended_byte(process, i)) {
+            fail(process, when);
+            break;
+        }
+    }
+}
+
+// As qcow2 gets a new cluster.
+static int append_zeros(struct process *process, struct volume *volume)
+{
+    int result = attach(process, volume);
+    if (result == 0)
+        result = operation_allocate(volume, process->handle->open, FALLOC_FL_ZERO_RANGE,
+                                    FILE_BYTES + process->appended, BLOCK_BYTES);
+    return result != 0 ? result : BLOCK_BYTES;
+}
+
+static int append_bytes(struct process *process, struct volume *volume)
+{
+    CLEANUP_FREE uint8_t *bytes = block_buffer_new(APPEND_BYTES_MAX);
+    size_t length = 1 + draw(process, draw(process, 4) == 0 ? APPEND_BYTES_MAX : BLOCK_BYTES / 4);
+    if (draw(process, 4) == 0)
+        length = BLOCK_BYTES - process->appended % BLOCK_BYTES;
+    for (size_t i = 0; i < length; i++)
+        bytes[i] = appended_byte(process, process->appended + i);
+    return write_at(process, volume, FILE_BYTES + process->appended, bytes, length);
 }
 
 // One that was not acknowledged is repeated at the same place, as the next worker does.
 static void append(struct process *process, struct ring3_life *life)
 {
-    CLEANUP_FREE uint8_t *bytes = block_buffer_new(APPEND_BYTES_MAX);
-    size_t length = 1 + draw(process, draw(process, 4) == 0 ? APPEND_BYTES_MAX : BLOCK_BYTES / 4);
-    for (size_t i = 0; i < length; i++)
-        bytes[i] = appended_byte(process, process->appended + i);
-    int written = write_at(process, life->volume, FILE_BYTES + process->appended, bytes, length);
-    if (written > 0 && operation_settle_file(life->volume, process->handle->open) == 0 &&
-        ring3_life_may_answer(life))
-        process->appended += (uint64_t)written;
+    bool zeroes = process->appended % BLOCK_BYTES == 0 && draw(process, 2) == 0;
+    int written =
+        zeroes ? append_zeros(process, life->volume) : append_bytes(process, life->volume);
+    if (written <= 0 || operation_settle_file(life->volume, process->handle->open) != 0 ||
+        !ring3_life_may_answer(life))
+        return;
+    process->is_zeroed[process->appended / BLOCK_BYTES] = zeroes;
+    process->appended += (uint64_t)written;
+    if (!life->had_errors && draw(process, 4) == 0)
+        verify_appends(process, life, "does not read what it has appended");
 }
 
 static bool appends(const struct process *process)
@@ -285,6 +357,7 @@ static void change(struct process *process, struct ring3_life *life)
     process->asked[block] = ++process->image->number;
     if (punches) // so that first writes keep coming
         process->acknowledged[block] = 0;
+    process->is_punched[block] = false;
     int result =
         punches ? operation_allocate(life->volume, file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                                      block * BLOCK_BYTES, BLOCK_BYTES)
@@ -295,6 +368,7 @@ static void change(struct process *process, struct ring3_life *life)
         return;
     if (process->is_young)
         process->record.has_volatile_changes = !operation_is_committed(life->volume, file);
+    process->is_punched[block] = punches;
     if (!punches)
         process->acknowledged[block] = process->asked[block];
 }
@@ -303,11 +377,8 @@ static void change(struct process *process, struct ring3_life *life)
 
 static void verify(struct process *process, struct ring3_life *life)
 {
-    CLEANUP_FREE uint64_t *words =
-        block_buffer_new(FILE_BYTES + APPENDED_BYTES_MAX + 2 * BLOCK_BYTES);
-    uint64_t appended = process->is_young ? 0 : process->appended;
-    ssize_t got =
-        operation_read(life->volume, process->handle->open, 0, words, FILE_BYTES + appended);
+    CLEANUP_FREE uint64_t *words = block_buffer_new(FILE_BYTES + 2 * BLOCK_BYTES);
+    ssize_t got = operation_read(life->volume, process->handle->open, 0, words, FILE_BYTES);
     if (got < 0 || !ring3_life_may_answer(life))
         return;
     process->machine->ring3->result.resumed_files++;
@@ -318,14 +389,10 @@ static void verify(struct process *process, struct ring3_life *life)
         if (process->acknowledged[block] != 0 &&
             (found < process->acknowledged[block] || found > process->asked[block]))
             fail(process, "continues without a write that was acknowledged");
+        if (process->is_punched[block] && found != 0)
+            fail(process, "continues without a hole that was acknowledged");
     }
-    for (uint64_t i = 0; i < appended; i++) {
-        if ((uint64_t)got <= FILE_BYTES + i ||
-            ((const uint8_t *)words)[FILE_BYTES + i] != appended_byte(process, i)) {
-            fail(process, "continues without an append that was acknowledged");
-            break;
-        }
-    }
+    verify_appends(process, life, "continues without an append that was acknowledged");
 }
 
 static void resume(struct process *process, struct ring3_life *life)
@@ -344,6 +411,8 @@ static void resume(struct process *process, struct ring3_life *life)
                                                           .context = process});
     if (file.file != NULL) {
         adopt(process, life, file.file);
+        if (volume_may_continue(life->volume))
+            forget_held(process);
         verify(process, life);
         return;
     }
@@ -455,6 +524,8 @@ static void start(struct ring3_machine *machine, struct image *image, bool locks
     process->maintains = maintains;
     process->meddles = image->user_count > 0 && draw(process, 2) == 0;
     image->user_count++;
+    if (!locks && !maintains)
+        machine->appended_inode = image->inode;
     machine->ring3->clients_at_work++;
     coroutine_start(machine->ring3->scheduler, "process", run, process);
 }

@@ -139,6 +139,7 @@ void ring2_write(struct ring2_client *client, struct ring2_handle *handle, uint6
         ring2_begin(file, RING2_WRITE, offset, offset + length);
     uint8_t *buffer = block_buffer_new(length + 2 * BLOCK_BYTES);
     ring2_fill(buffer, file->id, operation->sequence, offset, length);
+    handle->open->holds_appends = operation->sequence % 4 != 0;
     ssize_t result = copies && (handle->flags & O_APPEND) == 0
                          ? ring2_unnamed_copy(client, handle, offset, buffer, length)
                          : operation_write(volume_of(client), handle->open, offset, buffer, length);

@@ -21,6 +21,7 @@
 #include "journal/journal.h"
 #include "mkfs/geometry.h"
 #include "mkfs/write_layout.h"
+#include "tests/sim/lib/held_buffers.h"
 #include "tests/sim/node/ring2_interrupt.h"
 
 // --- running -----------------------------------------------------------------------------------
@@ -229,6 +230,8 @@ static int make_volume(struct ring2_node *node)
     if (result != 0)
         return result;
     node->volume = volume_new(&config);
+    node->held_pool = sim_held_pool_new();
+    node->volume->held_pool = &node->held_pool;
     return volume_luns_open(node->volume, &config.geometry);
 }
 
@@ -260,6 +263,7 @@ static void free_volume(struct ring2_node *node)
     if (node->volume != NULL) {
         glimpses_free(node->volume->glimpses);
         volume_free(node->volume);
+        sim_held_pool_free(&node->held_pool);
     }
     if (node->locks != NULL)
         dlm_service_free(node->locks);

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/log.h"
+#include "fs/files/held_appends.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/volume.h"
 #include "tests/sim/lib/disk.h"
@@ -47,6 +48,7 @@ struct ring2_node {
     struct gate gate;
     struct ring2_log log;
     struct volume *volume;
+    struct held_pool held_pool;
     struct dlm_service *locks;
     struct ring2_node *nodes;                   // all of the cluster, this one among them
     uint64_t link_free_ns[RING2_NODES_AT_ONCE]; // when the last frame to a node arrives

@@ -620,6 +620,12 @@ int operation_sync_file(struct volume *volume, struct open_file *file, bool data
     return 0;
 }
 
+int operation_commit_file(struct volume *volume, struct open_file *file)
+{
+    (void)volume, (void)file;
+    return 0;
+}
+
 int operation_settle_file(struct volume *volume, struct open_file *file)
 {
     (void)volume, (void)file;

@@ -79,6 +79,7 @@ static long call_write(struct ring3_act *act, const struct ring3_handle *handle,
     uint8_t *buffer = block_buffer_new(length + 2 * BLOCK_BYTES);
     long result;
     ring3_content_fill(buffer, act->begin, part->first, part->count);
+    handle->open->holds_appends = act->begin % 4 != 0;
     if (appends ||
         !ring3_lane_serves(act->life, handle->open, true, offset, buffer, length, &result))
         result = operation_write(ring3_act_volume(act), handle->open, appends ? 0 : offset, buffer,

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "tests/sim/cluster/ring3.h"
 #include "tests/sim/lib/disk.h"
+#include "tests/sim/lib/held_buffers.h"
 
 #define TOKEN_NS (1000 * RING3_MS)
 
@@ -202,6 +203,7 @@ void ring3_machine_init(struct ring3 *ring3, uint32_t index)
         .clock_rate = RING3_CLOCK_RATE_LEAST + random_below(random, RING3_CLOCK_RATES),
         .mount.fire = mount,
         .lun = memfd_create("lun", MFD_CLOEXEC),
+        .held_pool = sim_held_pool_new(),
     };
     CHECK(machine->lun >= 0);
     ring3_totem_machine(machine, true);
@@ -212,4 +214,5 @@ void ring3_machine_deinit(struct ring3_machine *machine)
     world_event_disarm(machine->ring3->world, &machine->mount);
     ring3_machine_wake(machine);
     close(machine->lun);
+    sim_held_pool_free(&machine->held_pool);
 }

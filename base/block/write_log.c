@@ -21,6 +21,7 @@ void write_log_init(struct write_log *log)
 {
     atomic_init(&log->current, NULL);
     log->last = NULL;
+    log->read_cache = NULL;
 }
 
 void write_log_deinit(struct write_log *log)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where a range of the volume was written to while it is copied elsewhere. Whoever writes notes it
-// when the write has ended, from any thread; nobody allocates or waits for that. With no copy under
-// way it costs a look at one pointer that does not change.
+// when the write has ended, from any thread; nobody allocates or waits for I/O in that. With no
+// copy under way it costs a look at one pointer that does not change, and one into the read cache.
 #pragma once
 
 #include <stdatomic.h>
@@ -9,11 +9,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/block/read_cache.h"
+
 struct write_log_period;
 
 struct write_log {
     _Atomic(struct write_log_period *) current; // NULL: nobody asks
     struct write_log_period *last;              // all that were, until the deinit
+    struct read_cache *read_cache;              // is told of each write; may be NULL
 };
 
 void write_log_init(struct write_log *log);
@@ -33,6 +36,8 @@ static inline void write_log_note(struct write_log *log, uint64_t offset, uint64
     struct write_log_period *period = atomic_load_explicit(&log->current, memory_order_acquire);
     if (__builtin_expect(period != NULL, 0))
         write_log_mark(period, offset, length);
+    if (log->read_cache != NULL)
+        read_cache_forget(log->read_cache, offset, length);
 }
 
 enum { WRITE_LOG_PIECE_BYTES = 1 << 20 };

@@ -204,6 +204,8 @@ static int open_device(struct worker *worker)
     worker->gated = gated_device_new(worker->device, gate, worker->environment, GATED_ORDINARY);
     worker->recovery = gated_device_new(worker->device, gate, worker->environment, GATED_RECOVERY);
     write_log_init(&worker->writes);
+    worker->writes.read_cache =
+        read_cache_new(worker_memory_plan(worker->context->options).read_bytes);
     gated_device_note_writes(worker->gated, &worker->writes);
     gated_device_note_writes(worker->recovery, &worker->writes);
     worker->luns = (struct worker_luns){
@@ -227,6 +229,7 @@ static void close_device(struct worker *worker)
     block_device_close(worker->recovery);
     environment_event_unwatch(worker->device_watch);
     block_device_close(worker->device);
+    read_cache_free(worker->writes.read_cache);
     write_log_deinit(&worker->writes);
 }
 

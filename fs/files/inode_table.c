@@ -336,6 +336,8 @@ void inode_table_forget(struct volume *volume, struct cluster_lock *lock)
 {
     struct open_inode *open = open_inode_find(volume, cluster_lock_name(lock).id);
     CHECK(open == NULL || !pass_is_published(&open->pass) || volume_check(volume) != 0);
+    if (open != NULL)
+        atomic_store(&open->pass.read_tag, 0);
 }
 
 // --- flushing ----------------------------------------------------------------------------------

@@ -341,6 +341,19 @@ static int look_aside(struct open_inode *open, struct inode *inode)
     return result == 1 ? 0 : result;
 }
 
+// What I/O threads have read stays true while no other node, and no route, writes the file (rule
+// 154). A drain ends the tag.
+static void allow_cached_reads(struct open_inode *open, const struct inode *inode)
+{
+    struct volume *volume = open->volume;
+    if (atomic_load(&open->pass.read_tag) != 0 || inode_is_claimed(inode))
+        return;
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_inode(open->number));
+    if (!cluster_lock_may_write_data(lock) || cluster_lock_is_cached(lock, LOCK_EXCLUSIVE))
+        atomic_store(&open->pass.read_tag, ++volume->last_read_tag);
+    cluster_lock_put(lock);
+}
+
 static int publish(struct open_inode *open, struct inode *inode, unsigned kinds)
 {
     struct shown_extents shown = {0};
@@ -368,6 +381,7 @@ int open_inode_publish(struct open_inode *open, struct inode *inode, uint64_t fi
                             inode_gid(inode), inode_project(inode));
     unsigned kinds = kinds_covered(open);
     int result = (kinds & ~pass_kinds(&open->pass)) != 0 ? publish(open, inode, kinds) : 0;
+    allow_cached_reads(open, inode);
     if (result == 0 && open->pass.is_partial && pass_is_published(&open->pass))
         result = shown_extents_add(open, inode, first_block, end_block);
     return result;
@@ -376,6 +390,8 @@ int open_inode_publish(struct open_inode *open, struct inode *inode, uint64_t fi
 int open_inode_publish_under(struct open_inode *open, struct inode *inode, enum lock_right keep)
 {
     unsigned covered = keep == RIGHT_TOGETHER ? PASS_READ | PASS_WRITE : PASS_READ;
+    if (keep != RIGHT_TOGETHER)
+        allow_cached_reads(open, inode);
     return publish(open, inode, kinds_covered(open) & covered);
 }
 
@@ -402,6 +418,7 @@ void open_inode_drain(struct open_inode *open)
     while (!pass_is_idle(&open->pass) || open->writes_in_flight > 0)
         inode_table_wait_drained(open->table);
     pass_end_wait(&open->pass);
+    atomic_store(&open->pass.read_tag, 0);
 }
 
 void open_inode_begin_part_write(struct open_inode *open)
@@ -453,8 +470,11 @@ void open_inode_close_range(struct open_inode *open, uint64_t first_block, uint6
 
 void open_inode_open_range(struct open_inode *open)
 {
-    if (open != NULL)
-        pass_open_range(&open->pass);
+    if (open == NULL)
+        return;
+    if (atomic_load(&open->pass.read_tag) != 0) // the range may have got other blocks
+        atomic_store(&open->pass.read_tag, ++open->volume->last_read_tag);
+    pass_open_range(&open->pass);
 }
 
 // --- what is only in memory --------------------------------------------------------------------

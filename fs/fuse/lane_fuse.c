@@ -79,13 +79,20 @@ static bool is_misaligned_probe(const struct fuse_server *server, const struct f
            (info->flags & O_DIRECT) != 0 && !fills_pages(info);
 }
 
+// The kernel caches nothing that is read through a writable descriptor, so the daemon does.
+static bool is_cached_read(const struct fuse_server *server, const struct fuse_file_info *info)
+{
+    return server->keeps_pages && !fills_pages(info) && (info->flags & O_DIRECT) == 0;
+}
+
 // A thread that waits for its transfer is faster as long as there are few (rule P2). An
-// asynchronous write is copied twice, so a long transfer blocks while there are threads to spare.
-static bool prefers_blocking(const struct fuse_server *server, size_t length)
+// asynchronous write is copied twice, and an asynchronous read is not cached. So a long transfer
+// and a cached read block while there are threads to spare.
+static bool prefers_blocking(const struct fuse_server *server, size_t length, bool is_cached)
 {
     uint32_t count = atomic_load(&server->transfer_count);
     return count + 1 < server->config.lane_count &&
-           (count < fuse_server_width(server) || length > SHORT_TRANSFER_BYTES);
+           (count < fuse_server_width(server) || length > SHORT_TRANSFER_BYTES || is_cached);
 }
 
 // True: an engine has the request.
@@ -94,7 +101,8 @@ static bool hand_to_engine(fuse_req_t fuse, const struct fuse_file_info *info, o
 {
     struct fuse_server *server = fuse_server_of(fuse);
     const struct fuse_handle *handle = fuse_handle_of(fuse, info);
-    if (!has_pass(handle) || prefers_blocking(server, length))
+    if (!has_pass(handle) ||
+        prefers_blocking(server, length, written == NULL && is_cached_read(server, info)))
         return false;
     struct lane_range range = {.pass = handle->pass,
                                .is_write = written != NULL,
@@ -131,6 +139,17 @@ static void end_on_lane(struct fuse_server *server, struct lane *lane)
     atomic_fetch_sub(&server->transfer_count, 1);
 }
 
+static bool read_on_lane(const struct fuse_server *server, struct lane *lane, struct pass *pass,
+                         const struct fuse_file_info *info, uint64_t offset, size_t length,
+                         const uint8_t **data, ssize_t *result)
+{
+    bool is_access = (info->flags & O_NOATIME) == 0;
+    if (is_cached_read(server, info))
+        return lane_read_cached(lane, pass, is_access, offset, length, data, result);
+    unsigned kind = fills_pages(info) && server->keeps_pages ? PASS_FILL : PASS_READ;
+    return lane_read(lane, pass, kind, is_access, offset, length, data, result);
+}
+
 static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t offset,
                         struct fuse_file_info *info)
 {
@@ -143,12 +162,11 @@ static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t o
     const uint8_t *data;
     ssize_t result;
     bool is_page = fills_pages(info);
-    unsigned kind = is_page && server->keeps_pages ? PASS_FILL : PASS_READ;
     if (is_misaligned_probe(server, info, offset, length))
         fuse_reply_err(fuse, EINVAL);
     else if (lane != NULL &&
-             lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
-                       length, &data, &result) &&
+             read_on_lane(server, lane, handle->pass, info, (uint64_t)offset, length, &data,
+                          &result) &&
              fuse_lane_may_answer(server, handle, false, result) && !needs_order(is_page, result))
         answer_data(fuse, data, result);
     else

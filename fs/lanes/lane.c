@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/block/block_device.h"
 #include "base/block/block_device_open.h"
 #include "base/block/io_meter.h"
 #include "base/block/lun_map.h"
@@ -20,6 +21,9 @@
 // adapter.
 enum { BOUNCE_BYTES = 2 << 20 };
 _Static_assert(BOUNCE_BYTES >= LANE_TRANSFER_BYTES_MAX + 2 * LANE_ALIGNMENT, "a transfer fits");
+
+// The largest page of a database. Longer reads are mostly streams, which would displace the rest.
+enum { CACHED_READ_BYTES_MAX = 64 << 10 };
 
 // How stale the noted time of a read may be: readers of one file would else share a cache line that
 // each of them writes.
@@ -173,14 +177,52 @@ static bool read_entered(struct lane *lane, struct pass *pass, uint64_t offset, 
     return true;
 }
 
-bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_access, uint64_t offset,
-               size_t length, const uint8_t **data, ssize_t *result)
+static bool find_cached(struct lane *lane, uint64_t tag, uint64_t block, size_t block_count)
+{
+    for (size_t i = 0; i < block_count; i++) {
+        if (!read_cache_find(lane->volume->writes->read_cache, tag, block + i,
+                             lane->bounce + i * BLOCK_BYTES))
+            return false;
+    }
+    return true;
+}
+
+// False also after an error, which a read of just the wanted sectors may not meet.
+static bool read_cached(struct lane *lane, struct pass *pass, uint64_t offset, size_t length,
+                        const uint8_t **data, ssize_t *result)
+{
+    struct read_cache *cache =
+        lane->volume->writes != NULL ? lane->volume->writes->read_cache : NULL;
+    const uint64_t tag = atomic_load(&pass->read_tag), first = offset / BLOCK_BYTES * BLOCK_BYTES;
+    const uint64_t end = smaller(offset + length, pass_size(pass));
+    uint64_t volume_offset, run;
+    if (cache == NULL || tag == 0 || length > CACHED_READ_BYTES_MAX || offset >= end ||
+        !pass_translate(pass, false, first, &volume_offset, &run) || run < end - first)
+        return false;
+    const uint64_t block = volume_offset / BLOCK_BYTES;
+    const size_t block_count = (end - first + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    if (!find_cached(lane, tag, block, block_count)) {
+        const uint64_t ticket = read_cache_expect(cache, block, block_count);
+        if (transfer(lane, false, lane->bounce, block_count * BLOCK_BYTES, volume_offset) != 0 ||
+            lane_must_repeat(lane->volume, false, 0))
+            return false;
+        read_cache_fill(cache, ticket, tag, block, block_count, lane->bounce);
+    }
+    *data = lane->bounce + (offset - first);
+    *result = (ssize_t)(end - offset);
+    return true;
+}
+
+static bool serve_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_cached,
+                       bool is_access, uint64_t offset, size_t length, const uint8_t **data,
+                       ssize_t *result)
 {
     if (length > LANE_TRANSFER_BYTES_MAX || !lane_enter(lane->volume, pass, kind)) {
         counter_add(&lane->counters.forwarded, 1);
         return false;
     }
-    bool served = read_entered(lane, pass, offset, length, data, result);
+    bool served = (is_cached && read_cached(lane, pass, offset, length, data, result)) ||
+                  read_entered(lane, pass, offset, length, data, result);
     if (served && is_access)
         lane_note_read(pass);
     pass_leave(pass);
@@ -188,6 +230,18 @@ bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_acce
     if (served && *result > 0)
         counter_add(&lane->counters.read_bytes, (uint64_t)*result);
     return served;
+}
+
+bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_access, uint64_t offset,
+               size_t length, const uint8_t **data, ssize_t *result)
+{
+    return serve_read(lane, pass, kind, false, is_access, offset, length, data, result);
+}
+
+bool lane_read_cached(struct lane *lane, struct pass *pass, bool is_access, uint64_t offset,
+                      size_t length, const uint8_t **data, ssize_t *result)
+{
+    return serve_read(lane, pass, PASS_READ, true, is_access, offset, length, data, result);
 }
 
 static bool is_whole_sectors(const struct lane *lane, uint64_t offset, size_t length)

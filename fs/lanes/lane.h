@@ -73,6 +73,10 @@ void lane_deinit(struct lane *lane);
 // lane's buffer, until its next call. `is_access`: its time is noted.
 bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_access, uint64_t offset,
                size_t length, const uint8_t **data, ssize_t *result);
+// As lane_read of kind PASS_READ. A short read is served from the volume's read cache, or kept
+// there.
+bool lane_read_cached(struct lane *lane, struct pass *pass, bool is_access, uint64_t offset,
+                      size_t length, const uint8_t **data, ssize_t *result);
 // A write of part of a sector is the core's (rule 25). `data` need not be aligned.
 bool lane_write(struct lane *lane, struct pass *pass, uint64_t offset, const void *data,
                 size_t length, ssize_t *result);

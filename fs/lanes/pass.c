@@ -66,6 +66,7 @@ bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds)
 {
     uint64_t flags = (uint64_t)kinds << KINDS_SHIFT, word = atomic_load(&pass->word);
     struct pass_holder *before = atomic_exchange(&pass->holder, holder);
+    atomic_store(&pass->read_tag, 0);                   // nothing reports the writes of a route
     CHECK((word & HELD_MASK) == 0 || before == holder); // it would never be recalled
     while ((word & flags) == flags) {
         if (atomic_compare_exchange_weak(&pass->word, &word, word | (uint64_t)kinds << HELD_SHIFT))

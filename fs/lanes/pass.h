@@ -56,6 +56,7 @@ struct pass {
     _Atomic(struct pass_map *) map; // NULL: nothing may be done
     _Atomic uint64_t modified_ns;   // wall clock of the last write; 0: none since folded in
     _Atomic uint64_t accessed_ns;   // of the last read
+    _Atomic uint64_t read_tag;      // of its blocks in the read cache; 0: they are not cached
     // Lanes were let into something that the LUN does not say yet: it would be gone with this
     // process, and what they wrote there with it. See operation_settle_file.
     atomic_bool is_unsettled;

@@ -107,6 +107,9 @@ struct volume {
     struct quota *quota;             // NULL: nothing is charged
     struct freeze_gate *freeze_gate; // of it
     struct borrower *borrower;       // NULL: nothing is lent to the kernel
+    struct held_pool *held_pool;     // the front end's; NULL: no append is held
+    uint64_t last_read_tag;          // given to a file (base/block/read_cache.h)
+    bool has_unreported_loss;        // acknowledged writes were discarded: for a sync of the volume
     struct journal_format_context journal_context;
     LIST_HEAD(, interruptible) interruptibles; // fs/locks/interruptible.h
     int failure;                               // 0, or the negative error that ended this mount

@@ -9,12 +9,12 @@
 #include "base/check.h"
 
 // Sizes of data, and the arena from which the buffers of each are cut and in which they are kept:
-// about 19 MiB in all, touched as needed. Further buffers are mapped for one use.
+// about 27 MiB in all, touched as needed. Further buffers are mapped for one use.
 static const struct size_class {
     size_t bytes, arena_bytes;
 } classes[] = {
     {4 << 10, 768 << 10},
-    {64 << 10, 2 << 20},
+    {64 << 10, 10 << 20}, // the copies of 32 disks after a snapshot, four at a time
     {1 << 20, 16 << 20},
 };
 

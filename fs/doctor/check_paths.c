@@ -9,10 +9,12 @@
 #include "base/block/device_stack.h"
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/text.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/host_file.h"
 #include "fs/doctor/lun_paths.h"
 #include "fs/doctor/task.h"
+#include "fs/encryption/luks.h"
 
 enum { DMSETUP_TIMEOUT_MS = 5000 };
 
@@ -225,10 +227,55 @@ static void check_stack(const struct host_facts *host, const struct volume_facts
     }
 }
 
+// An open map needs neither the header nor the key, so their loss would show only at the next boot.
+static void report_encryption(const char *device)
+{
+    struct luks_lun lun;
+    unsigned slots = 1;
+    HOST_KEY(key);
+    TEXT(why, 1024);
+    int result = luks_lun_read(device, &lun);
+    if (result == -ENODATA && strstr(lun.map, "/" LUKS_MAP_PREFIX) != NULL) {
+        check_finding(CHECK_ERROR, "the LUKS header of %s is gone", lun.path);
+        check_remedy("Restore its copy from " HOST_KEY_FOLDER
+                     " with cryptsetup luksHeaderRestore.");
+    } else if (result != 0 && result != -ENODATA) {
+        check_finding(CHECK_SKIPPED, "cannot read the header of %s: %s", device, strerror(-result));
+    } else if (result == 0 &&
+               (!host_key_load(&key, lun.key_id, &why) || !luks_check_key(&lun, &key, &why))) {
+        check_finding(CHECK_ERROR, "this host could not unlock %s again: %s", lun.path, why.bytes);
+        check_remedy("Store the key with `lunfs encryption unlock LUN --unlock WAY`, or restore a "
+                     "damaged header.");
+    } else if (result == 0 && luks_lun_is_first(&lun) &&
+               !luks_find_passphrases(&lun, &slots, &why)) {
+        check_finding(CHECK_SKIPPED, "%s: %s", lun.path, why.bytes);
+    } else if (slots == 0) {
+        check_finding(CHECK_ERROR, "%s has no recovery key", lun.path);
+        check_remedy("Run `lunfs encryption passphrase --generate %s`.", lun.path);
+    }
+}
+
+static void check_encryption(const struct host_facts *, const struct volume_facts *volume)
+{
+    for (unsigned i = 0; i < volume_facts_device_count(volume); i++) {
+        const char *device = volume_facts_device(volume, i);
+        struct device_stack stack;
+        if (!check_read_stack(device, &stack) || !stack.is_encrypted)
+            continue;
+        if (geteuid() != 0) {
+            check_denied();
+            return;
+        }
+        report_encryption(device);
+    }
+}
+
 const struct check paths_checks[] = {
     {"paths.device", "The device of an unmounted volume can be read", FOR_VOLUME, check_device},
     {"paths.stack", "Hosts can share each layer above the LUNs, and flushes pass it",
      FOR_VOLUME | NEEDS_DEVICE, check_stack},
+    {"paths.encryption", "Each encrypted LUN can be unlocked again", FOR_VOLUME | NEEDS_DEVICE,
+     check_encryption},
     {"paths.single", "Each SAN LUN has more than one path", FOR_VOLUME | NEEDS_DEVICE,
      check_single},
     {"paths.failed", "All paths work", FOR_VOLUME | NEEDS_DEVICE, check_failed},

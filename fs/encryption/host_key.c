@@ -107,7 +107,8 @@ bool host_key_load(struct host_key *key, const char *id, struct text *why)
 {
     CLEANUP_SECRET char *content = read_file(id);
     if (content == NULL && errno == ENOENT)
-        text_add(why, "this host has no key for it");
+        text_add(why, "this host has no key for the volume; run 'lunfs encryption unlock' with its "
+                      "first LUN and --unlock");
     else if (content == NULL)
         text_add(why, HOST_KEY_FOLDER "/%s.key: %s", id, strerror(errno));
     return content != NULL && decode(key, content, why);
@@ -171,6 +172,12 @@ static bool encode(const struct host_key *key, const char *method, char **conten
     if (strcmp(again.digits, key->digits) != 0)
         text_add(why, "clevis returns another key than it was given");
     return strcmp(again.digits, key->digits) == 0;
+}
+
+bool host_key_try_method(const struct host_key *key, const char *method, struct text *why)
+{
+    CLEANUP_SECRET char *content = NULL;
+    return host_key_check_method(method, why) && encode(key, method, &content, why);
 }
 
 bool host_key_store(const struct host_key *key, const char *id, const char *method,

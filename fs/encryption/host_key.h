@@ -30,6 +30,8 @@ void host_key_derive(struct host_key *key, const unsigned char volume_key[VOLUME
 
 // A method is "file", "tpm", or a Tang server's URL with "#" and its key's thumbprint.
 bool host_key_check_method(const char *method, struct text *why);
+// Whether host_key_store could seal the key and read it back. Changes nothing.
+bool host_key_try_method(const struct host_key *key, const char *method, struct text *why);
 // Durably, and only after it has proved that the key can be read back.
 bool host_key_store(const struct host_key *key, const char *id, const char *method,
                     struct text *why);

@@ -22,15 +22,16 @@
 #include "fs/probe/occupied.h"
 #include "fs/probe/signatures.h"
 
-#define HOST_SLOT       "0"
-#define PASSPHRASE_SLOT "1"
+#define HOST_SLOT   "0"
 // A random key gains nothing from stretching. This is the least that cryptsetup accepts.
-#define UNSTRETCHED     "--pbkdf=pbkdf2", "--pbkdf-force-iterations=1000"
+#define UNSTRETCHED "--pbkdf=pbkdf2", "--pbkdf-force-iterations=1000"
 
+#define SLOT_NAME(slot)         ((const char[]){(char)('0' + (slot)), '\0'})
 #define CRYPTSETUP(action, ...) CHILD_ARGUMENTS("cryptsetup", action, "--batch-mode", __VA_ARGS__)
 
 // A header is its two copies of the metadata and the key slots.
 enum { KEY_SLOTS_BYTES = 2 << 20, HEADER_BYTES = (32 << 10) + KEY_SLOTS_BYTES };
+enum { SLOT_COUNT = 8 }; // that fit there
 enum { OPTION_BYTES = 64, WHY_BYTES = 512, HEXADECIMAL = 16 };
 
 static bool fail_on(const char *path, int error, struct text *why)
@@ -90,12 +91,13 @@ bool luks_format(const char *path, bool is_forced, const char *key_id, const str
 
 // --- opening -------------------------------------------------------------------------------------
 
+// `slot` NULL: any.
 static bool try_slot(const struct luks_lun *lun, const char *slot, const char *secret,
                      struct text *why)
 {
-    return secret_tool_run(
-        CRYPTSETUP("open", lun->path, "--test-passphrase", "--key-file=-", "--key-slot", slot),
-        (struct secret_io){.input = secret}, why);
+    return secret_tool_run(CRYPTSETUP("open", lun->path, "--test-passphrase", "--key-file=-",
+                                      slot != NULL ? "--key-slot" : NULL, slot),
+                           (struct secret_io){.input = secret}, why);
 }
 
 bool luks_check_key(const struct luks_lun *lun, const struct host_key *key, struct text *why)
@@ -200,7 +202,7 @@ bool luks_recover_key(const struct luks_lun *first, const char *passphrase, stru
     return count == VOLUME_KEY_BYTES;
 }
 
-bool luks_has_passphrase(const struct luks_lun *first, bool *has, struct text *why)
+bool luks_find_passphrases(const struct luks_lun *first, unsigned *found, struct text *why)
 {
     CLEANUP_SECRET char *dump = NULL;
     if (!secret_tool_run(CRYPTSETUP("luksDump", first->path, "--dump-json-metadata"),
@@ -208,28 +210,70 @@ bool luks_has_passphrase(const struct luks_lun *first, bool *has, struct text *w
         return false;
     CLEANUP_JSON struct json_object *metadata = json_record_decode(dump, strlen(dump));
     struct json_object *slots = json_object_object_get(metadata, "keyslots");
-    *has = json_object_object_get(slots, PASSPHRASE_SLOT) != NULL;
+    *found = 0;
+    for (unsigned slot = 1; slot < SLOT_COUNT; slot++)
+        *found |= json_object_object_get(slots, SLOT_NAME(slot)) != NULL ? 1U << slot : 0;
     if (slots == NULL)
         text_add(why, "cryptsetup luksDump has not listed the key slots");
     return slots != NULL;
 }
 
-// cryptsetup's lock is only this host's, so the result is tried.
-bool luks_set_passphrase(const struct luks_lun *first, const struct host_key *key,
+// cryptsetup's lock is only this host's, so each result is tried.
+bool luks_add_passphrase(const struct luks_lun *first, const struct host_key *key, unsigned slots,
                          const char *passphrase, bool is_random, struct text *why)
 {
     const struct secret_io io = {
         .input = key->digits, .file = passphrase, .file_bytes = strlen(passphrase)};
-    bool has_old;
-    return luks_has_passphrase(first, &has_old, why) &&
-           (!has_old || secret_tool_run(CRYPTSETUP("luksKillSlot", first->path, PASSPHRASE_SLOT,
-                                                   "--key-file=-"),
-                                        io, why)) &&
-           secret_tool_run(CRYPTSETUP("luksAddKey", first->path, SECRET_TOOL_FILE, "--key-file=-",
-                                      "--new-key-slot", PASSPHRASE_SLOT,
+    const unsigned slot = (unsigned)__builtin_ctz(~(slots | 1));
+    if (slot >= SLOT_COUNT) {
+        text_add(why, "all key slots are in use; remove one with 'cryptsetup luksKillSlot'");
+        return false;
+    }
+    return secret_tool_run(CRYPTSETUP("luksAddKey", first->path, SECRET_TOOL_FILE, "--key-file=-",
+                                      "--new-key-slot", SLOT_NAME(slot),
                                       is_random ? "--force-password" : NULL, UNSTRETCHED),
                            io, why) &&
-           try_slot(first, PASSPHRASE_SLOT, passphrase, why);
+           try_slot(first, SLOT_NAME(slot), passphrase, why);
+}
+
+bool luks_remove_passphrases(const struct luks_lun *first, const struct host_key *key,
+                             unsigned slots, const char *passphrase, struct text *why)
+{
+    for (unsigned slot = 1; slot < SLOT_COUNT; slot++) {
+        if ((slots >> slot & 1) != 0 &&
+            !secret_tool_run(
+                CRYPTSETUP("luksKillSlot", first->path, SLOT_NAME(slot), "--key-file=-"),
+                (struct secret_io){.input = key->digits}, why))
+            return false;
+    }
+    return try_slot(first, NULL, passphrase, why);
+}
+
+// --- a volume that is not found ------------------------------------------------------------------
+
+struct missing {
+    const char *uuid;
+    struct text *why;
+    bool is_seen;
+};
+
+static void note_locked(void *context, struct luks_lun *lun)
+{
+    struct missing *missing = context;
+    if (missing->is_seen || strcmp(lun->uuid, missing->uuid) != 0)
+        return;
+    missing->is_seen = true;
+    if (lun->map[0] == '\0')
+        text_add(missing->why, "; its LUN is locked: run 'lunfs encryption unlock %s'", lun->path);
+}
+
+void luks_explain_missing(const char *uuid, struct text *why)
+{
+    struct missing missing = {uuid, why, false};
+    luks_lun_visit_all(note_locked, &missing);
+    if (!missing.is_seen && host_key_kind(uuid) != NULL)
+        text_add(why, "; it is encrypted: if this host sees the LUN, restore its LUKS header "
+                      "from " HOST_KEY_FOLDER);
 }
 
 // --- copies of the header ------------------------------------------------------------------------

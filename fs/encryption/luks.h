@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What lunfs has cryptsetup do. Key slot 0 of each LUN is for the host key, and slot 1 of the first
-// LUN for the recovery key or passphrase.
+// What lunfs has cryptsetup do. Key slot 0 of each LUN is for the host key, and the other slots of
+// the first LUN are for the recovery key or passphrase.
 //
 // All that return false put a sentence into `why`.
 #pragma once
@@ -25,11 +25,17 @@ bool luks_resize(const struct luks_lun *lun, const struct host_key *key, struct 
 // The host key, from a passphrase of the first LUN.
 bool luks_recover_key(const struct luks_lun *first, const char *passphrase, struct host_key *key,
                       struct text *why);
-bool luks_has_passphrase(const struct luks_lun *first, bool *has, struct text *why);
-// The old one goes first, so after a failure there may be none. One that `is_random` is not
-// stretched.
-bool luks_set_passphrase(const struct luks_lun *first, const struct host_key *key,
+// A bit for each slot that has one.
+bool luks_find_passphrases(const struct luks_lun *first, unsigned *slots, struct text *why);
+// Adds one beside those in `slots`, and tries it. One that `is_random` is not stretched.
+bool luks_add_passphrase(const struct luks_lun *first, const struct host_key *key, unsigned slots,
                          const char *passphrase, bool is_random, struct text *why);
+// Removes those in `slots`, once the user has `passphrase`, which must still work afterwards.
+bool luks_remove_passphrases(const struct luks_lun *first, const struct host_key *key,
+                             unsigned slots, const char *passphrase, struct text *why);
+
+// No volume with this UUID was found. Adds the cause to `why`, if encryption is one.
+void luks_explain_missing(const char *uuid, struct text *why);
 
 // Replaces the file PREFIX + `NAME.UUID.luks-header`, which is for `cryptsetup luksHeaderRestore`.
 // A snapshot has the same UUID, and so the LUN's name counts. Only after its key has been checked.

@@ -153,6 +153,12 @@ static void unlock_luns(bool is_first)
         escape_fprintf(stderr, "mount.lunfs: %s\n", why.bytes);
 }
 
+static void explain_missing(const char *tag, struct text *why)
+{
+    if (after(tag, "UUID=") != NULL)
+        luks_explain_missing(after(tag, "UUID="), why);
+}
+
 static bool wait_for_device(const char *tag, char device[PATH_MAX], struct text *why)
 {
     time_t began = clock_now(CLOCK_MONOTONIC).tv_sec;
@@ -161,8 +167,10 @@ static bool wait_for_device(const char *tag, char device[PATH_MAX], struct text 
         text_init(why, why->bytes, why->capacity);
         unlock_luns(is_first);
         int result = volume_find_settled(tag, device, why);
-        if (result != -ENODEV ||
-            (timeout_s != 0 && clock_now(CLOCK_MONOTONIC).tv_sec - began >= timeout_s))
+        bool is_late = timeout_s != 0 && clock_now(CLOCK_MONOTONIC).tv_sec - began >= timeout_s;
+        if (result == -ENODEV && (is_first || is_late))
+            explain_missing(tag, why);
+        if (result != -ENODEV || is_late)
             return result == 0;
         if (is_first)
             fprintf(stderr, "mount.lunfs: waiting for the device: %s\n", why->bytes);
@@ -180,6 +188,9 @@ bool mount_source_resolve(const char *what, const char *directory, char device[P
         return wait_for_device(tag.bytes, device, why);
     unlock_luns(true);
     bool is_device = stat(what, &status) == 0 && S_ISBLK(status.st_mode);
-    return volume_find(is_device && find_tag(what, directory, &tag) ? tag.bytes : what, device,
-                       why);
+    const char *wanted = is_device && find_tag(what, directory, &tag) ? tag.bytes : what;
+    if (volume_find(wanted, device, why))
+        return true;
+    explain_missing(wanted, why);
+    return false;
 }

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,13 +27,20 @@ void run_path(const uint8_t volume_id[16], const char *suffix, char path[RUN_PAT
     snprintf(path, RUN_PATH_BYTES, "%s/%s%s", RUN_DIRECTORY, id, suffix);
 }
 
+static int make_directory(void)
+{
+    if (mkdir(RUN_DIRECTORY, 0755) != 0)
+        return errno == EEXIST ? 0 : -errno;
+    chmod(RUN_DIRECTORY, 0755); // whatever the umask: the read-only sockets are in it
+    return 0;
+}
+
 static int open_lock(const uint8_t volume_id[16])
 {
     char path[RUN_PATH_BYTES];
-    if (mkdir(RUN_DIRECTORY, 0755) == 0)
-        chmod(RUN_DIRECTORY, 0755); // whatever the umask: the read-only sockets are in it
-    else if (errno != EEXIST)
-        return -errno;
+    int result = make_directory();
+    if (result != 0)
+        return result;
     run_path(volume_id, ".lock", path);
     int descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     return descriptor < 0 ? -errno : descriptor;
@@ -81,6 +89,23 @@ int run_lock_take(const uint8_t volume_id[16], const char *directory, unsigned w
     }
     close(descriptor);
     return -EBUSY;
+}
+
+int run_lock_command(const char *name)
+{
+    char path[PATH_MAX];
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    int result = make_directory();
+    if (result != 0)
+        return result;
+    snprintf(path, sizeof(path), RUN_DIRECTORY "/%s", name);
+    int lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (lock >= 0 && fcntl(lock, F_SETLK, &whole) == 0)
+        return lock;
+    result = -errno;
+    if (lock >= 0)
+        close(lock);
+    return result;
 }
 
 int run_lock_add_to_index(const uint8_t volume_id[16])

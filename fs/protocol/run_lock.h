@@ -28,6 +28,9 @@ struct run_lock_holder {
 // `directory`: it is leaving the cluster.
 int run_lock_take(const uint8_t volume_id[16], const char *directory, unsigned wait_ms,
                   struct run_lock_holder *holder);
+// Keeps other processes from the work called `name`, until the descriptor is closed or this process
+// ends. No child inherits it. The descriptor; -EAGAIN if another has it; -errno.
+int run_lock_command(const char *name);
 // A volume in the index is found in a time that does not depend on the number of exports. A lunfsd
 // before 0.4.0 does not add its own. 0 or -errno.
 int run_lock_add_to_index(const uint8_t volume_id[16]);

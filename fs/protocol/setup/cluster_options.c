@@ -61,7 +61,8 @@ const struct cli_option cluster_unlock_options[] = {
     {.name = "key-file",
      .value = "FILE",
      .help = "Read the recovery key or passphrase from FILE, or with - from standard input",
-     .details = "For several volumes it has one in each line."},
+     .details =
+         "For several volumes it has one in each line. A new volume gets it as its passphrase."},
     {0},
 };
 

@@ -10,6 +10,7 @@
 #include "fs/client/tool.h"
 #include "fs/encryption/luks.h"
 #include "fs/probe/lun_stack.h"
+#include "fs/protocol/run_lock.h"
 
 static bool is_encrypted(const char *path)
 {
@@ -22,6 +23,20 @@ void further_lun_resolve(struct tool_lun *lun)
 {
     if (lun->path != NULL && luks_lun_find_map(lun->path, lun->map))
         lun->path = lun->map;
+}
+
+// Two commands would both format the LUN. The lock lasts until this one ends, because it may give
+// the LUN back at any later step.
+static bool keep_others_out(const struct luks_lun *first, struct text *why)
+{
+    TEXT(name, NAME_MAX);
+    text_add(&name, "%s.adding", first->key_id);
+    int lock = run_lock_command(name.bytes);
+    if (lock < 0)
+        text_add(why, "%s",
+                 lock == -EAGAIN ? "another command is adding a LUN to this volume"
+                                 : strerror(-lock));
+    return lock >= 0;
 }
 
 // A LUN that has the header is from an earlier attempt.
@@ -53,7 +68,7 @@ static bool cover(const char *volume, struct tool_lun *lun, bool is_forced, stru
     struct luks_lun first;
     int result = luks_lun_read(volume, &first);
     if (result == 0)
-        return encrypt_lun(&first, lun, is_forced, why);
+        return keep_others_out(&first, why) && encrypt_lun(&first, lun, is_forced, why);
     if (result != -ENODATA)
         text_add(why, "%s: %s", volume, error_text(result));
     else if (!is_encrypted(lun->path))

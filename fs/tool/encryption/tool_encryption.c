@@ -3,8 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
 #include "base/host/paths.h"
@@ -13,6 +15,7 @@
 #include "fs/client/tool.h"
 #include "fs/encryption/secret_tool.h"
 #include "fs/protocol/fuse_mount.h"
+#include "fs/protocol/run_lock.h"
 #include "fs/protocol/setup/cluster_options.h"
 #include "fs/tool/encryption/passphrase.h"
 
@@ -27,13 +30,19 @@ static bool find_lun(const char *what, struct luks_lun *lun)
     CLEANUP_JSON struct json_object *info = NULL;
     char real[PATH_MAX];
     struct tool_target target;
+    struct stat status;
     if (realpath(what, real) != NULL && fuse_mount_is_lunfs(real, NULL, 0) &&
         (!tool_find(what, &target) || (info = tool_target_ask(&target, "info", NULL)) == NULL))
         return false;
+    if (info == NULL && stat(what, &status) == 0 && S_ISDIR(status.st_mode))
+        return tool_fail(
+            0,
+            "%s is not mounted; name the volume's first LUN instead (see 'lunfs encryption list')",
+            what);
     int result = luks_lun_read(json_text_or(info, "device", what), lun);
     return result == 0 ||
            tool_fail(0, "%s: %s", what,
-                     result == -ENODATA ? "lunfs has not encrypted it" : error_text(result));
+                     result == -ENODATA ? "it has no LUKS header of lunfs" : error_text(result));
 }
 
 // --- all LUNs of this host -----------------------------------------------------------------------
@@ -122,6 +131,23 @@ static int handle_maps(const struct cli_call *call)
 
 // --- one volume ----------------------------------------------------------------------------------
 
+static void warn_of_locked(void *, struct luks_lun *lun)
+{
+    if (lun->map[0] == '\0' && luks_lun_is_first(lun))
+        tool_warn("%s stays locked, because this host has no key for it; name it to give the "
+                  "recovery key",
+                  lun->path);
+}
+
+static int unlock_all(const struct cli_call *call)
+{
+    TEXT(why, WHY_BYTES);
+    if (!luks_open_all(NULL, NULL, &why))
+        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    luks_lun_visit_all(warn_of_locked, NULL);
+    return list(call);
+}
+
 static int unlock(const struct cli_call *call)
 {
     const char *method = cli_value(call, "unlock");
@@ -132,8 +158,7 @@ static int unlock(const struct cli_call *call)
     if (call->operand_count == 0 && (method != NULL || cli_has(call, "key-file")))
         return cli_refuse(call, "--unlock and --key-file need a LUN");
     if (call->operand_count == 0)
-        return luks_open_all(NULL, NULL, &why) ? list(call)
-                                               : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+        return unlock_all(call);
     if (method != NULL && !host_key_check_method(method, &why))
         return cli_refuse(call, "%s", why.bytes);
     if (!find_lun(call->operands[0], &lun) || !passphrase_obtain_key(call, &lun, &key, &is_stored))
@@ -141,9 +166,46 @@ static int unlock(const struct cli_call *call)
     if ((method != NULL && !host_key_store(&key, lun.key_id, method, &why)) ||
         !luks_open(&lun, &key, &why) || !luks_open_all(lun.key_id, &key, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", lun.path, why.bytes);
+    if (method != NULL && !luks_keep_header(&lun, &why))
+        tool_warn("no copy of the LUKS header: %s", why.bytes);
     if (!is_stored && method == NULL)
         tool_warn("%s stays unlocked only until a reboot; --unlock stores the key", lun.path);
     return list(call);
+}
+
+static bool show_key(const struct cli_call *call, const char *recovery_key)
+{
+    return tool_report(call, tool_result_text("recovery_key", recovery_key),
+                       CLUSTER_RECOVERY_TEXT "\n\n%s", recovery_key) == TOOL_EXIT_OK &&
+           fflush(stdout) == 0 && !ferror(stdout);
+}
+
+// The old passphrases go only when the user has the new one (rule 149).
+static int replace_passphrase(const struct cli_call *call, const struct luks_lun *lun,
+                              const struct host_key *key, const char *passphrase, bool is_random)
+{
+    unsigned old;
+    TEXT(why, WHY_BYTES);
+    CLEANUP_CLOSE int lock = run_lock_command("passphrase.lock");
+    if (lock < 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s; nothing was changed",
+                         lock == -EAGAIN ? "another command is changing a passphrase"
+                                         : strerror(-lock));
+    if (!luks_find_passphrases(lun, &old, &why) ||
+        !luks_add_passphrase(lun, key, old, passphrase, is_random, &why))
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s. The old passphrase still works", lun->path,
+                         why.bytes);
+    if (is_random && !show_key(call, passphrase))
+        return tool_fail(TOOL_EXIT_FAILURE, "cannot show the new key. The old one still works");
+    if (!luks_remove_passphrases(lun, key, old, passphrase, &why))
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: %s. The old passphrase may still work; repeat the command", lun->path,
+                         why.bytes);
+    if (!luks_keep_header(lun, &why))
+        tool_warn("no copy of the LUKS header: %s", why.bytes);
+    return is_random ? TOOL_EXIT_OK
+                     : tool_report(call, tool_result_text("recovery_key", NULL),
+                                   "%s has the new passphrase", lun->path);
 }
 
 // Root can read the volume key of an open map anyway, so the old passphrase is not asked for.
@@ -162,18 +224,8 @@ static int change_passphrase(const struct cli_call *call)
     if (!host_key_load(&key, lun.key_id, &why) || !luks_check_key(&lun, &key, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", lun.path, why.bytes);
     CLEANUP_SECRET char *passphrase = generates ? passphrase_generate() : passphrase_read_new(call);
-    if (passphrase == NULL)
-        return TOOL_EXIT_FAILURE;
-    if (!luks_set_passphrase(&lun, &key, passphrase, generates, &why))
-        return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: %s. The old passphrase may be gone; repeat the command on a host "
-                         "that has the volume mounted",
-                         lun.path, why.bytes);
-    if (!luks_keep_header(&lun, &why))
-        tool_warn("no copy of the LUKS header: %s", why.bytes);
-    struct json_object *result = tool_result_text("recovery_key", generates ? passphrase : NULL);
-    return generates ? tool_report(call, result, CLUSTER_RECOVERY_TEXT " %s", passphrase)
-                     : tool_report(call, result, "%s has the new passphrase", lun.path);
+    return passphrase != NULL ? replace_passphrase(call, &lun, &key, passphrase, generates)
+                              : TOOL_EXIT_FAILURE;
 }
 
 static int run(const struct cli_call *call)

@@ -158,7 +158,7 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
     setup_fstab_options(&host->volume, host->invitation.directory, host->invitation.options,
                         sizeof(host->invitation.options));
     return setup_host_invite(host, list->count > 0 && list->count == corosync->conf.list.count) &&
-           setup_encryption_finish(host);
+           setup_encryption_finish(call, host);
 }
 
 int setup_cluster_init(const struct cli_call *call, struct setup_host *host)

@@ -20,6 +20,12 @@ int setup_encryption_take_options(const struct cli_call *call, struct setup_host
     const char *method = cli_value(call, "unlock");
     struct text options;
     TEXT(why, WHY_BYTES);
+    if (is_init && cli_has(call, "encrypt") && cli_has(call, "key-file") &&
+        !cli_has(call, "use-existing")) {
+        CLEANUP_SECRET char *passphrase = passphrase_read_new(call);
+        if (passphrase == NULL)
+            return TOOL_EXIT_FAILURE;
+    }
     if (method == NULL)
         return TOOL_EXIT_OK;
     if (!host_key_check_method(method, &why))
@@ -93,9 +99,10 @@ static bool store(const struct cli_call *call, struct setup_host *host, const ch
                             ?: option != NULL ? option + strlen(SETUP_UNLOCK_OPTION)
                                               : "file";
     text_add(&method, "%.*s", (int)strcspn(value, ","), value);
-    return !setup_announce(&host->setup, "store the key in " HOST_KEY_FOLDER " (%s)",
-                           method.bytes) ||
-           host_key_store(key, id, method.bytes, &why) ||
+    const bool stores =
+        setup_announce(&host->setup, "store the key in " HOST_KEY_FOLDER " (%s)", method.bytes);
+    return (stores ? host_key_store(key, id, method.bytes, &why)
+                   : host_key_try_method(key, method.bytes, &why)) ||
            setup_fail("cannot store the key: %s. Correct that, or choose another way with --unlock",
                       why.bytes);
 }
@@ -136,10 +143,10 @@ bool setup_encryption_format(const struct cli_call *call, struct setup_host *hos
     return is_done;
 }
 
-bool setup_encryption_finish(struct setup_host *host)
+bool setup_encryption_finish(const struct cli_call *call, struct setup_host *host)
 {
     struct luks_lun lun;
-    bool has_passphrase;
+    unsigned slots;
     HOST_KEY(key);
     TEXT(why, WHY_BYTES);
     int result = luks_lun_read(host->volume.device, &lun);
@@ -147,13 +154,18 @@ bool setup_encryption_finish(struct setup_host *host)
         return true;
     if (result != 0)
         return setup_fail("%s: %s", host->volume.device, strerror(-result));
-    if (!luks_has_passphrase(&lun, &has_passphrase, &why))
+    if (!luks_find_passphrases(&lun, &slots, &why))
         return setup_fail("%s", why.bytes);
-    if (has_passphrase || !setup_announce(&host->setup, "create a recovery key"))
+    if (slots != 0 && cli_has(call, "encrypt"))
+        tool_warn("an earlier run has set the recovery key. If you do not have it, run 'lunfs "
+                  "encryption passphrase --generate %s'",
+                  lun.path);
+    if (slots != 0 || !setup_announce(&host->setup, "create a recovery key"))
         return true;
-    host->recovery_key = passphrase_generate();
+    CLEANUP_SECRET char *given = cli_has(call, "key-file") ? passphrase_read_new(call) : NULL;
+    host->recovery_key = given == NULL ? passphrase_generate() : NULL;
     if (!host_key_load(&key, lun.key_id, &why) ||
-        !luks_set_passphrase(&lun, &key, host->recovery_key, true, &why))
+        !luks_add_passphrase(&lun, &key, 0, given ?: host->recovery_key, given == NULL, &why))
         return setup_fail("the volume has no recovery key: %s. Run 'lunfs encryption passphrase "
                           "--generate %s'",
                           why.bytes, lun.path);

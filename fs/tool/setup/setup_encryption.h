@@ -32,6 +32,6 @@ bool setup_encryption_keep_key(const struct cli_call *call, struct setup_host *h
 // Encrypts the planned volume's device, which then is the map.
 bool setup_encryption_format(const struct cli_call *call, struct setup_host *host,
                              const struct format_request *request);
-// The last step, so that no failure loses it: sets `host->recovery_key` if the volume is encrypted
-// and has none.
-bool setup_encryption_finish(struct setup_host *host);
+// The last step, so that no failure loses it: an encrypted volume that has no passphrase gets that
+// of --key-file, or else `host->recovery_key`.
+bool setup_encryption_finish(const struct cli_call *call, struct setup_host *host);

@@ -77,19 +77,8 @@ bool setup_file_back_up(struct setup *setup, const char *path, mode_t mode)
 
 int setup_lock_take(const char *name)
 {
-    TEXT(path, PATH_MAX);
-    text_add(&path, RUN_DIRECTORY "/%s", name);
-    if (!setup_directory_make(RUN_DIRECTORY))
-        return -EIO;
-    int lock = open(path.bytes, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    // A record lock, which no child inherits: it ends with this process, however that ends.
-    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    if (lock >= 0 && fcntl(lock, F_SETLK, &whole) == 0)
-        return lock;
-    int error = errno;
-    if (lock >= 0)
-        close(lock);
-    if (error != EAGAIN)
-        setup_fail("cannot lock %s: %s", path.bytes, strerror(error));
-    return -error;
+    int lock = run_lock_command(name);
+    if (lock < 0 && lock != -EAGAIN)
+        setup_fail("cannot lock " RUN_DIRECTORY "/%s: %s", name, strerror(-lock));
+    return lock;
 }

@@ -20,7 +20,7 @@
 
 enum { MIB = 1 << 20, FILE_BYTES_MAX = 8 * MIB, WORKERS = 8, STEPS_MAX = 24, SEEDS_DEFAULT = 40 };
 
-enum kind { NOTHING, WRITE, ZERO, PUNCH, TRUNCATE, SNAPSHOT, SYNC };
+enum kind { NOTHING, WRITE, ZERO, PUNCH, TRUNCATE, SNAPSHOT, SYNC, REOPEN };
 
 struct request {
     enum kind kind;
@@ -90,7 +90,7 @@ static struct request draw_request(struct run *run)
                                 (uint8_t)(1 + draw(run, 255)), true};
     if (choice == 12)
         return (struct request){.kind = draw(run, 2) == 0 ? SNAPSHOT : SYNC};
-    return draw_append(run);
+    return choice < 15 ? (struct request){.kind = REOPEN} : draw_append(run);
 }
 
 static int take_snapshot(const struct run *run)
@@ -102,6 +102,17 @@ static int take_snapshot(const struct run *run)
     result = operation_clone(run->w->volume, run->inode, snapshot);
     operation_release(run->w->volume, snapshot);
     return result;
+}
+
+// The flag of rule 76 goes with the last close.
+static int reopen(struct run *run)
+{
+    struct volume *volume = run->w->volume;
+    operation_detach_receipts(volume, run->file);
+    operation_release(volume, run->file);
+    run->file = NULL;
+    int result = operation_open(volume, run->inode, O_RDWR, &run->file);
+    return result != 0 ? result : operation_attach_receipts(volume, run->file, &run->receipts);
 }
 
 static int send_request(struct run *run)
@@ -126,6 +137,8 @@ static int send_request(struct run *run)
         return take_snapshot(run);
     case SYNC:
         return operation_sync_file(volume, run->file, true);
+    case REOPEN:
+        return reopen(run);
     case NOTHING:
         break;
     }
@@ -184,6 +197,8 @@ static void serve(void *argument)
             run->request = draw_request(run);
         if (result == 0)
             result = send_request(run);
+        if (!run->is_killed && draw(run, 40) == 0)
+            kill_worker(run);
         if (result == 0)
             result = operation_settle_file(volume, run->file);
         if (run->is_killed)
@@ -199,6 +214,8 @@ static void serve(void *argument)
 static void close_file(void *argument)
 {
     struct run *run = argument;
+    if (run->file == NULL)
+        return;
     operation_detach_receipts(run->w->volume, run->file);
     operation_release(run->w->volume, run->file);
 }

@@ -221,6 +221,10 @@ static int set_attributes(struct inode *inode, const struct attributes *wanted, 
         open_inode_drain(open); // lanes write no more before they are let in anew
     if (result == 0 && (fields & SET_SIZE) != 0)
         result = set_size(inode, open, (uint64_t)wanted->stat.st_size);
+    // A write-intent record of a size would bring back the time of its write.
+    if (result == 0 && (fields & SET_MTIME) != 0 && open != NULL && open->receipts != NULL &&
+        open_inode_has_unmapped(open) && !SABOTAGE(memory_time_of_append))
+        result = open_inode_flush(open, inode);
     // No field at all is chown(-1, -1), which moves the time of the last change.
     bool is_size_alone = fields != 0 && (fields & ~(unsigned)(SET_SIZE | SET_SIZE_OF_IMAGE)) == 0;
     if (result != 0 || is_size_alone)

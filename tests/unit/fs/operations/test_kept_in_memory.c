@@ -328,6 +328,45 @@ static void test_an_append_that_the_lun_refuses_fails_the_next_fsync(void **stat
     run_free(state, run);
 }
 
+// --- a time that is set after an append ----------------------------------------------------------
+
+static void append_and_set_time(void *argument)
+{
+    struct run *run = argument;
+    struct volume *volume = run->w->volume;
+    struct attributes old = {.stat = {.st_mtim = {.tv_sec = 1}}};
+    run->file = open_by_number(run->w, run->inode);
+    EXPECT(run, operation_attach_receipts(volume, run->file, &run->receipts) == 0);
+    for (unsigned count = 0; count < 4; count++) {
+        append_block(run, 'a');
+        EXPECT(run, operation_settle_file(volume, run->file) == 0);
+    }
+    EXPECT(run, operation_set_attributes(volume, run->inode, &old, SET_MTIME, &old) == 0);
+    EXPECT(run, operation_sync_closed_files(volume) == 0);
+    kill_worker(run);
+}
+
+static void expect_the_time(void *argument)
+{
+    struct run *run = argument;
+    struct attributes found;
+    run->file = open_by_number(run->w, run->inode);
+    EXPECT(run, operation_attach_receipts(run->w->volume, run->file, &run->receipts) == 0);
+    compare_from(run, 0);
+    close_file(run);
+    EXPECT(run, operation_get_attributes(run->w->volume, run->inode, &found) == 0);
+    EXPECT(run, found.stat.st_mtim.tv_sec == 1);
+}
+
+static void test_a_time_that_was_set_outlives_the_worker(void **state)
+{
+    struct run *run = run_new(state, 1);
+    ring2_run(&run->w->world, append_and_set_time, run);
+    replace_worker(run);
+    ring2_run(&run->w->world, expect_the_time, run);
+    run_free(state, run);
+}
+
 // --- reads ---------------------------------------------------------------------------------------
 
 static void test_the_read_cache_keeps_nothing_stale(void **)
@@ -360,6 +399,7 @@ static int run_unit_tests(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_read_cache_keeps_nothing_stale),
         cmocka_unit_test(test_an_append_that_the_lun_refuses_fails_the_next_fsync),
+        cmocka_unit_test(test_a_time_that_was_set_outlives_the_worker),
         cmocka_unit_test(test_all_that_is_acknowledged_outlives_the_worker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,6 +16,8 @@
 
 static void images_are_sealed(struct journal *journal)
 {
+    if (journal->progress != NULL)
+        journal->progress->started_ticket = journal->running->ticket - 1;
     journal->is_draining = false;
     journal_admit(journal);
 }
@@ -32,6 +34,8 @@ static void become_durable(struct journal *journal, struct journal_transaction *
         journal_block_free_durable(journal, block);
     }
     journal->ticket_durable = transaction->ticket;
+    if (journal->progress != NULL)
+        journal->progress->durable_ticket = transaction->ticket;
     journal->committing = NULL;
     journal_transaction_try_finish(journal, transaction);
     wait_queue_wake_all(journal->scheduler, &journal->durable);
@@ -208,6 +212,13 @@ int journal_commit_ticket(struct journal *journal, uint64_t ticket)
     int result = journal_commit_reach(journal, ticket);
     journal_call_leave(journal);
     return result;
+}
+
+void journal_publish_progress(struct journal *journal, struct journal_progress *progress)
+{
+    journal->progress = progress;
+    progress->started_ticket = journal->running->ticket - 1;
+    progress->durable_ticket = journal->ticket_durable;
 }
 
 int journal_sync(struct journal *journal)

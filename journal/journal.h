@@ -227,6 +227,14 @@ void journal_checkpoint_begin(struct journal *journal);
 // meanwhile (rule 24); those that are open are waited for. Waits.
 int journal_rest(struct journal *journal);
 
+// How far the commits are, in memory that outlives the process. A commit has started when its
+// blocks are sealed, and no later one is in the log.
+struct journal_progress {
+    _Atomic uint64_t started_ticket, durable_ticket;
+};
+// Keeps `progress` up to date from now on. It outlives the journal.
+void journal_publish_progress(struct journal *journal, struct journal_progress *progress);
+
 // --- giving up locks (rules 5 and 6) -----------------------------------------------------------
 
 // Before locks go below PW: what they protect is committed, written in place and flushed when this

@@ -133,6 +133,7 @@ struct journal {
     struct journal_transaction *committing; // NULL if none
     bool is_draining; // the running one takes no more handles until its images are copied
     uint64_t ticket_durable;
+    struct journal_progress *progress; // may be NULL
 
     struct journal_lock_table locks;
     struct journal_lock_list locks_with_images;

@@ -47,6 +47,7 @@ static const struct volume_upcalls upcalls = {
     .quota_look_again = quota_look_again,
     .volume_allow_shared_maps = volume_allow_shared_maps,
     .inode_table_note_change = inode_table_note_change,
+    .inode_table_note_seal = inode_table_note_seal,
     .past_blocks_note = past_blocks_note,
     .quota_charge_begin = quota_charge_begin,
     .quota_charge_is_covered = quota_charge_is_covered,

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "fs/cache/cache.h"
+#include "fs/data/intent_log.h"
 #include "fs/protocol/mount_options.h"
 
 enum { LANES_MAX = 16 }; // by default
@@ -35,7 +36,8 @@ struct worker_memory worker_memory_plan(const struct mount_options *options)
 {
     const uint64_t bytes = cache_bytes(options);
     const uint64_t sixteenth = (bytes - MOUNT_CACHE_BYTES_MIN) / 16;
-    return (struct worker_memory){.metadata_bytes = bytes - 3 * sixteenth,
+    return (struct worker_memory){.metadata_bytes =
+                                      bytes - 3 * sixteenth - MIN(sixteenth, INTENT_LOG_BYTES_MAX),
                                   .read_bytes = 2 * sixteenth,
                                   .held_bytes = sixteenth};
 }

@@ -178,10 +178,25 @@ struct past_blocks *inode_table_past_blocks(struct volume *volume)
     return volume->inodes->past_blocks;
 }
 
-void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket,
-                             bool is_unseen)
+static void add_to_trace(struct change_trace *trace, const struct inode *inode, uint64_t ticket)
 {
-    struct open_inode *open = open_inode_find(volume, number);
+    unsigned i = 0;
+    while (i < MIN(trace->count, CHANGE_INODES_MAX) && trace->inodes[i].number != inode->number)
+        i++;
+    if (i < CHANGE_INODES_MAX)
+        trace->inodes[i] = live_inode_identify(inode);
+    trace->count = MAX(trace->count, i + 1);
+    trace->ticket = ticket;
+    trace->largest_size = MAX(trace->largest_size, inode_size(inode));
+}
+
+void inode_table_note_change(const struct inode *inode, uint64_t ticket, bool is_unseen)
+{
+    struct volume *volume = inode->volume;
+    struct open_inode *open = open_inode_find(volume, inode->number);
+    const struct live_inodes_meant *meant = coroutine_local(volume->scheduler);
+    if (meant != NULL && meant->trace != NULL)
+        add_to_trace(meant->trace, inode, ticket);
     struct request_progress *progress = request_progress(volume->scheduler);
     if (progress != NULL)
         progress->has_changed = 1;
@@ -191,6 +206,15 @@ void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ti
         open->shown_ticket = MAX(open->shown_ticket, ticket);
     if (open != NULL)
         pass_forget_holes(&open->pass);
+}
+
+void inode_table_note_seal(struct volume *volume, uint64_t number, uint64_t old_stamp,
+                           uint64_t new_stamp)
+{
+    const struct open_inode *open = volume->inodes != NULL ? open_inode_find(volume, number) : NULL;
+    intent_log_note_seal(volume->intent_log, (struct sealed_inode){number, old_stamp, new_stamp});
+    if (open != NULL)
+        intent_log_set_pending(volume->intent_log, open->pending_record, CHANGE_PENDING, new_stamp);
 }
 
 // --- draining ----------------------------------------------------------------------------------

@@ -12,6 +12,7 @@
 
 struct awaited_disks;
 struct cluster_lock;
+struct inode;
 struct inode_table;
 struct look_ahead_listing;
 struct open_inode;
@@ -54,8 +55,11 @@ void inode_table_forget(struct volume *volume, struct cluster_lock *lock);
 // NULL if this node has not opened it.
 struct open_inode *open_inode_find(struct volume *volume, uint64_t number);
 // The inode was changed in the transaction with this ticket and this `is_unseen`.
-void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket,
-                             bool is_unseen);
+void inode_table_note_change(const struct inode *inode, uint64_t ticket, bool is_unseen);
+// A commit has sealed the inode's block. The intent log gets both stamps, and the inode's pending
+// writes the new one, or the next worker would take the commit for another node's.
+void inode_table_note_seal(struct volume *volume, uint64_t number, uint64_t old_stamp,
+                           uint64_t new_stamp);
 struct reaper *inode_table_reaper(struct volume *volume);
 struct past_blocks *inode_table_past_blocks(struct volume *volume);
 struct awaited_disks *inode_table_awaited_disks(struct volume *volume);

@@ -9,6 +9,8 @@
 #include <stdint.h>
 
 #include "base/runtime/coroutine.h"
+#include "fs/cache/cache.h"
+#include "fs/data/intent_log.h"
 #include "fs/locks/lock_set.h"
 #include "fs/structures/inode.h"
 
@@ -41,6 +43,7 @@ struct live_inodes_meant {
     uint32_t count;
     uint64_t generation_mask;          // the bits that the caller knows
     struct request_progress *progress; // NULL: not recorded
+    struct change_trace *trace;        // gets the inodes that are changed; may be NULL
     bool is_cut_short;                 // request_is_cut_short
 };
 
@@ -65,6 +68,12 @@ static inline void live_inode_mean(struct scheduler *scheduler,
                                    const struct live_inodes_meant *meant)
 {
     coroutine_set_local(scheduler, meant);
+}
+
+static inline struct changed_inode live_inode_identify(const struct inode *inode)
+{
+    return (struct changed_inode){inode->number, inode_generation(inode),
+                                  format_block_stamp(inode->block->bytes)};
 }
 
 // Whether the running coroutine's caller meant this generation of the number, or any.

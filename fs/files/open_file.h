@@ -14,6 +14,8 @@ struct open_file {
     bool is_impatient;    // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
     bool writes_whole;    // a write of up to 1 MiB fails rather than being short
     bool holds_appends;   // they may be acknowledged from memory (fs/files/held_appends.h)
+    bool records_writes;  // in the volume's intent log, because the file is new (rule 155)
+    bool lacks_record;    // of a change, which must therefore be committed
     bool has_allocated;   // or may have: it has asked the core for a write or for space
     uint64_t shown_block; // the last answer to SEEK_DATA under fs/walks/ahead_seek.h; 0: none
 };

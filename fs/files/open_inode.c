@@ -25,6 +25,7 @@
 #include "fs/files/held_appends.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/intent_flag.h"
+#include "fs/files/live_inode.h"
 #include "fs/files/past_blocks.h"
 #include "fs/files/reaper.h"
 #include "fs/files/receipts.h"
@@ -96,6 +97,8 @@ static void destroy(struct open_inode *open)
         open_inode_note_loss(open, -EIO);
         held_appends_discard(open);
     }
+    if (volume_may_continue(volume))
+        open_inode_end_pending_records(open, NULL);
     inode_table_leave(open->table, open);
     first_writes_free(atomic_load(&open->pass.first_writes));
     pass_deinit(&open->pass);
@@ -615,6 +618,15 @@ void open_inode_discard(struct open_inode *open, int error)
     open->has_size = open->has_hole_records = false;
 }
 
+void open_inode_end_pending_records(struct open_inode *open, const struct inode *inode)
+{
+    if (open->pending_record != 0)
+        intent_log_set_pending(open->volume->intent_log, open->pending_record,
+                               inode != NULL ? open->ticket : 0,
+                               inode != NULL ? live_inode_identify(inode).stamp : 0);
+    open->pending_record = 0;
+}
+
 // Front ends repeat a request that lacked space, and the second fsync would succeed.
 void open_inode_note_loss(struct open_inode *open, int error)
 {
@@ -622,5 +634,6 @@ void open_inode_note_loss(struct open_inode *open, int error)
               "inode %llu: cannot commit the most recent writes: %s",
               (unsigned long long)open->number, error_text(error));
     inode_table_note_loss(open->table, open->number);
+    open_inode_end_pending_records(open, NULL);
     open->write_error = error == -ENOSPC || error == -EDQUOT ? -EIO : error;
 }

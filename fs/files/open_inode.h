@@ -81,6 +81,7 @@ struct open_inode {
     uint64_t shown_ticket;    // the newest whose change a look can show
     uint64_t mark_ticket;     // of the last holder's mark (fs/operations/holder_mark.h)
     struct held_buffer *held; // appends that are not on the device yet, or NULL
+    uint64_t pending_record;  // the last write in the intent log that awaits a flush; 0: none
     bool holds_patiently;     // their last writer waits for a full thin pool
     bool has_unknown_changes; // from before: this node may have changed it and not synced
 
@@ -241,5 +242,8 @@ int open_inode_flush_for_guest(struct open_inode *open);
 void open_inode_cut(struct open_inode *open, uint64_t size);
 // Gives up what could not be flushed: `error` is answered to the next fsync.
 void open_inode_discard(struct open_inode *open, int error);
+// The writes that the intent log has as pending are in the journal now; with a NULL
+// `inode`, they are given up.
+void open_inode_end_pending_records(struct open_inode *open, const struct inode *inode);
 // Acknowledged writes are about to be given up: logs that, and keeps `error` for the next fsync.
 void open_inode_note_loss(struct open_inode *open, int error);

@@ -375,6 +375,8 @@ static int flush_all(struct open_inode *open, struct inode *inode)
             break;
         coroutine_pause(open->volume->scheduler);
     }
+    if (result == 0)
+        open_inode_end_pending_records(open, inode);
     past_blocks_record_noted(inode);
     return result;
 }

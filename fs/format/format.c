@@ -42,6 +42,12 @@ void format_block_seal(void *block, uint64_t version)
     header->checksum = le32_make(block_checksum(block));
 }
 
+uint64_t format_block_stamp(const void *block)
+{
+    const struct block_header_disk *header = block;
+    return le64_get(header->version) << 32 | le32_get(header->checksum);
+}
+
 bool format_block_is_whole(const void *block)
 {
     const struct block_header_disk *header = block;

@@ -666,6 +666,8 @@ void format_block_seal(void *block, uint64_t version);
 // 0, or -ERROR_BLOCK_*; the first check that failed. Reads 4096 bytes.
 int format_block_verify(const void *block, const struct block_expectation *expected);
 uint64_t format_block_version(const void *block);
+// Names what the block was when it was last sealed. Two nodes can give a block the same version.
+uint64_t format_block_stamp(const void *block);
 
 // The same for a superblock at `address`, whatever its format_id: the header says it.
 int format_superblock_verify(const struct superblock_disk *disk, uint64_t address);

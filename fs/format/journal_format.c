@@ -5,8 +5,13 @@
 
 static void seal(void *context, uint8_t *bytes, uint64_t version)
 {
-    (void)context;
+    const struct journal_format_context *format = context;
+    const struct block_header_disk *header = (const struct block_header_disk *)bytes;
+    const uint64_t old_stamp = format_block_stamp(bytes);
     format_block_seal(bytes, version);
+    if (format->sealed_inode != NULL && le16_get(header->type) == BLOCK_TYPE_INODE)
+        format->sealed_inode(format->user, le64_get(header->owner), old_stamp,
+                             format_block_stamp(bytes));
 }
 
 static uint64_t version_of(void *context, const uint8_t *bytes)

@@ -10,10 +10,12 @@
 // The context of the callbacks: alive as long as the journal.
 struct journal_format_context {
     uint8_t format_id[16];
-    void *user; // of the three below, which may be NULL
+    void *user; // of those below, which may be NULL
     void (*failed)(void *user, int error);
     void (*progress)(void *user, uint64_t done, uint64_t total);
     void (*written)(void *user, uint64_t address);
+    // For a commit, with the block's format_block_stamp.
+    void (*sealed_inode)(void *user, uint64_t number, uint64_t old_stamp, uint64_t new_stamp);
 };
 
 extern const struct journal_callbacks journal_format_callbacks;

@@ -317,6 +317,8 @@ int fuse_server_start(struct fuse_server *server, int descriptor, uint32_t conne
     int result = session_open(server);
     if (result != 0)
         return result;
+    if (server->config.outlives_worker)
+        operation_begin_intent_log(server->volume, &server->state->changes);
     server->volume->borrower = server->recall_thread_count > 0 ? &server->borrower : NULL;
     result = -pthread_create(&server->session_thread, NULL, session_body, server);
     server->has_started = result == 0;

@@ -6,6 +6,7 @@
 #include <linux/capability.h>
 #include <string.h>
 
+#include "fs/changes/change.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/protocol/file_identity.h"
 #include "fs/protocol/persistent_id.h"
@@ -70,8 +71,8 @@ static int end_truncation(struct fuse_request *request, struct attributes *now)
 {
     if ((fuse_request_set_id_to_drop(request, &now->stat) & SET_KILL_SGID) == 0)
         return 0;
-    return operation_set_attributes(request->server->volume, now->inode, now,
-                                    SET_KILL_SGID | SET_IN_TRUNCATION, now);
+    return change_set_attributes(request->server->volume, now->inode, now,
+                                 SET_KILL_SGID | SET_IN_TRUNCATION, now);
 }
 
 static int run_set_attributes(struct fuse_request *request)
@@ -83,8 +84,8 @@ static int run_set_attributes(struct fuse_request *request)
             : operation_mark_truncation(request->server->volume, fuse_request_inode(request),
                                         &request->server->state->views);
     if (result == 0)
-        result = operation_set_attributes(request->server->volume, fuse_request_inode(request),
-                                          &request->in.set.wanted, request->in.set.fields, out);
+        result = change_set_attributes(request->server->volume, fuse_request_inode(request),
+                                       &request->in.set.wanted, request->in.set.fields, out);
     if (result == 0 && (request->in.set.fields & SET_SIZE) != 0)
         result = end_truncation(request, out);
     if (result != 0)
@@ -196,8 +197,14 @@ _Static_assert((int)SET_XATTR_KILL_SGID == (int)FUSE_DIALECT_KILL_SGID, "passed 
 static int run_set_xattr(struct fuse_request *request)
 {
     uint64_t inode = fuse_request_inode(request);
-    int result = operation_set_xattr(request->server->volume, inode, request->name, request->buffer,
-                                     request->in.xattr.size, request->in.xattr.flags);
+    const struct change_request change = {.of = {.kind = CHANGE_SET_XATTR,
+                                                 .inode = inode,
+                                                 .flags = (unsigned)request->in.xattr.flags},
+                                          .name = request->name,
+                                          .data = request->buffer,
+                                          .data_bytes = request->in.xattr.size};
+    int result =
+        change_run(request->server->volume, &change, &(struct change_result){.open_flags = -1});
     if (result == 0 && strcmp(request->name, FUSE_CAPABILITY_NAME) == 0)
         fuse_handles_note_capability(request->server, inode, true);
     return result;
@@ -205,8 +212,7 @@ static int run_set_xattr(struct fuse_request *request)
 
 static int run_remove_xattr(struct fuse_request *request)
 {
-    return operation_remove_xattr(request->server->volume, fuse_request_inode(request),
-                                  request->name);
+    return change_remove_xattr(request->server->volume, fuse_request_inode(request), request->name);
 }
 
 // A caller that gave no room asks for the length.

@@ -9,6 +9,7 @@
 #include <sys/random.h>
 
 #include "base/block/block_device.h"
+#include "fs/files/open_file.h"
 #include "fs/fuse/fuse_clone_group.h"
 #include "fs/looks/look.h"
 #include "fs/protocol/clone_request.h"
@@ -66,7 +67,7 @@ static int run_clone(struct fuse_request *request)
     const struct fuse_handle *source = find_source(request->server, request->in.clone.source);
     if (source == NULL)
         return -EINVAL;
-    request->changes_file = true;
+    request->changes_file = request->handle->file->lacks_record = true;
     result = operation_clone(volume, source->inode, request->handle->file);
     if (result == 0)
         operation_recall(volume, request->handle->inode);

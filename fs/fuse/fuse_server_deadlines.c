@@ -3,9 +3,9 @@
 //
 // A descriptor can continue only if the file's creation is committed (rule 55). A commit for each
 // would make tar and cp -r several times slower, and they close a small file within a millisecond.
-// So one that has created or emptied its file is *young* at first: its changes are only flagged as
-// volatile. If it is still open after 10 ms, they are committed, and every later one outlives the
-// worker before it is answered.
+// So one that has created or emptied its file is *young* at first: its changes are flagged as
+// volatile, and its writes go into the intent log (rule 155). If it is still open after 10 ms, they
+// are committed, and every later one outlives the worker before it is answered.
 //
 // The kernel does not pass sync(2) on. So a descriptor without O_DIRECT that has changed its file
 // is *busy*, and the file is committed when it has rested for 90 ms.

@@ -12,6 +12,7 @@
 
 #include "base/block/block_device.h"
 #include "base/error.h"
+#include "fs/changes/change.h"
 #include "fs/files/open_file.h"
 #include "fs/volume/volume.h"
 
@@ -53,8 +54,8 @@ static int check_opened(struct fuse_request *request, struct open_file *file,
         result = fuse_request_drop_privileges(request);
     if (result == 0 && (request->in.make.flags & O_TRUNC) != 0) {
         struct attributes empty = {.stat = {.st_size = 0}};
-        result = operation_set_attributes(request->server->volume, fuse_request_inode(request),
-                                          &empty, SET_SIZE | SET_MTIME_NOW, &empty);
+        result = change_set_attributes(request->server->volume, fuse_request_inode(request), &empty,
+                                       SET_SIZE | SET_MTIME_NOW, &empty);
     }
     if (result != 0)
         operation_release(request->server->volume, file);
@@ -98,8 +99,17 @@ static int create_file(struct fuse_request *request, struct open_file **file)
     if (strcmp(request->name, FUSE_DIALECT_NO_NAME) == 0)
         return operation_create_unnamed(volume, parent, request->in.make.mode, &request->who, flags,
                                         &request->out.attributes, file);
-    return operation_create(volume, parent, request->name, request->in.make.mode, 0, &request->who,
-                            flags, &request->out.attributes, file);
+    const struct change_request change = {
+        .of = {.kind = CHANGE_CREATE,
+               .parent = parent,
+               .who = request->who,
+               .wanted = {.stat = {.st_mode = request->in.make.mode}}},
+        .name = request->name};
+    struct change_result result = {.open_flags = flags};
+    int error = change_run(volume, &change, &result);
+    request->out.attributes = result.attributes;
+    *file = result.file;
+    return error;
 }
 
 static int run_create(struct fuse_request *request)
@@ -327,7 +337,7 @@ static int run_allocate(struct fuse_request *request)
         result = fuse_handle_prepare_write(request->server, request->handle);
     if (result != 0)
         return result;
-    request->changes_file = true;
+    request->changes_file = request->handle->file->lacks_record = true;
     return operation_allocate(request->server->volume, request->handle->file,
                               request->in.range.mode, request->in.range.offset,
                               request->in.range.length);

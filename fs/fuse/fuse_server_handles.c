@@ -168,7 +168,10 @@ int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handl
         fuse_deadline_set(server, handle, FUSE_DEADLINE_BUSY);
     if (!server->config.outlives_worker)
         return 0;
-    if (atomic_load(&handle->settles_changes) && (!is_page_write || handle->took_locks))
+    const bool lacks_record = handle->file->lacks_record && !is_page_write;
+    handle->file->lacks_record &= !lacks_record;
+    if (lacks_record ||
+        (atomic_load(&handle->settles_changes) && (!is_page_write || handle->took_locks)))
         return settle(server, handle);
     handle->volatile_count++;
     atomic_store(&handle->record->resume.has_volatile_changes,
@@ -180,6 +183,7 @@ int fuse_handle_begin_settling(struct fuse_server *server, struct fuse_handle *h
 {
     fuse_deadline_cancel(server, handle, FUSE_DEADLINE_YOUNG);
     atomic_store(&handle->settles_changes, true);
+    handle->file->records_writes = false;
     int result = mark_file(server, handle); // a new file has got none yet
     return result != 0 ? result : settle(server, handle);
 }
@@ -195,6 +199,7 @@ int fuse_handle_note_fresh(struct fuse_server *server, struct fuse_handle *handl
     if ((handle->flags & O_DIRECT) != 0)
         return fuse_handle_begin_settling(server, handle);
     atomic_store(&handle->settles_changes, false);
+    handle->file->records_writes = true;
     fuse_deadline_set(server, handle, FUSE_DEADLINE_YOUNG);
     return fuse_handle_acknowledge_change(server, handle, false);
 }
@@ -300,7 +305,7 @@ static struct fuse_file_record *record_new(struct fuse_request *request, int fla
     fuse_state_cover(&state->file_count, index);
     struct fuse_file_record *record = &state->files[index];
     record->attempts = record->receipt_table = record->has_unrecorded_locks = 0;
-    record->id = ++state->file_serial * FUSE_STATE_FILES + index;
+    record->id = fuse_state_next_serial(state) * FUSE_STATE_FILES + index;
     record->left_ctime_ns = 0;
     record->node = fuse_node_make(server, opened);
     record->resume = (struct resume_record){

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fs/changes/change.h"
 #include "fs/format/format.h"
 #include "fs/volume/volume.h"
 
@@ -32,31 +33,47 @@ static int run_look_at_handle(struct fuse_request *request)
     return operation_lookup(volume, fuse_request_inode(request), "..", found);
 }
 
+static int change_as_caller(struct fuse_request *request, struct change_arguments of)
+{
+    struct change_result result = {.open_flags = -1};
+    of.who = request->who;
+    const struct change_request change = {
+        .of = of, .name = request->name, .second_name = request->second_name};
+    int error = change_run(request->server->volume, &change, &result);
+    request->out.attributes = result.attributes;
+    return error;
+}
+
+static int change_name(struct fuse_request *request, enum change_kind kind)
+{
+    return change_as_caller(request, (struct change_arguments){
+                                         .kind = kind,
+                                         .parent = fuse_request_inode(request),
+                                         .wanted = {.stat = {.st_mode = request->in.make.mode,
+                                                             .st_rdev = request->in.make.device}}});
+}
+
 static int run_make_node(struct fuse_request *request)
 {
-    return operation_create(request->server->volume, fuse_request_inode(request), request->name,
-                            request->in.make.mode, request->in.make.device, &request->who, -1,
-                            &request->out.attributes, NULL);
+    return change_name(request, CHANGE_CREATE);
 }
 
 static int run_make_directory(struct fuse_request *request)
 {
-    return operation_make_directory(request->server->volume, fuse_request_inode(request),
-                                    request->name, request->in.make.mode, &request->who,
-                                    &request->out.attributes);
+    return change_name(request, CHANGE_MAKE_DIRECTORY);
 }
 
 static int run_symlink(struct fuse_request *request)
 {
-    return operation_symlink(request->server->volume, fuse_request_inode(request), request->name,
-                             request->second_name, &request->who, &request->out.attributes);
+    return change_name(request, CHANGE_SYMLINK);
 }
 
 static int run_link(struct fuse_request *request)
 {
     uint64_t parent = fuse_node_inode(request->server, request->in.move.parent);
-    int result = operation_link(request->server->volume, fuse_request_inode(request), parent,
-                                request->name, &request->out.attributes);
+    int result = change_as_caller(
+        request, (struct change_arguments){
+                     .kind = CHANGE_LINK, .inode = fuse_request_inode(request), .parent = parent});
     // Another node removed it after the kernel had looked it up. For ESTALE the kernel looks once
     // more, and if it loses again tells that to a caller who knows only ENOENT.
     return result == -ESTALE ? -ENOENT : result;
@@ -64,20 +81,22 @@ static int run_link(struct fuse_request *request)
 
 static int run_unlink(struct fuse_request *request)
 {
-    return operation_unlink(request->server->volume, fuse_request_inode(request), request->name);
+    return change_name(request, CHANGE_UNLINK);
 }
 
 static int run_remove_directory(struct fuse_request *request)
 {
-    return operation_remove_directory(request->server->volume, fuse_request_inode(request),
-                                      request->name);
+    return change_name(request, CHANGE_REMOVE_DIRECTORY);
 }
 
 static int run_rename(struct fuse_request *request)
 {
     uint64_t new_parent = fuse_node_inode(request->server, request->in.move.parent);
-    return operation_rename(request->server->volume, fuse_request_inode(request), request->name,
-                            new_parent, request->second_name, request->in.move.flags);
+    return change_as_caller(request,
+                            (struct change_arguments){.kind = CHANGE_RENAME,
+                                                      .parent = fuse_request_inode(request),
+                                                      .new_parent = new_parent,
+                                                      .flags = request->in.move.flags});
 }
 
 static int run_read_link(struct fuse_request *request)

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 
+#include "fs/changes/change.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/volume/volume.h"
 
@@ -63,7 +64,7 @@ static int drop_set_id(struct fuse_request *request, struct attributes *now)
     unsigned fields = fuse_request_set_id_to_drop(request, &now->stat);
     if (fields == 0)
         return 0;
-    int result = operation_set_attributes(request->server->volume, now->inode, now, fields, now);
+    int result = change_set_attributes(request->server->volume, now->inode, now, fields, now);
     if (result != 0)
         return result;
     fuse_handles_note_mode(request->server, now->inode, now->stat.st_mode);
@@ -77,7 +78,7 @@ static int drop_capability(struct fuse_request *request, uint64_t inode)
     // An append-only file refuses the removal even of an attribute that it does not have.
     int result = (int)operation_get_xattr(volume, inode, FUSE_CAPABILITY_NAME, NULL, 0);
     if (result >= 0)
-        result = operation_remove_xattr(volume, inode, FUSE_CAPABILITY_NAME);
+        result = change_remove_xattr(volume, inode, FUSE_CAPABILITY_NAME);
     if (result == -ENODATA)
         result = 0;
     if (result == 0)

@@ -10,6 +10,7 @@
 #include <linux/fs.h>
 #include <string.h>
 
+#include "fs/changes/change.h"
 #include "fs/format/format.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/protocol/csi_folder.h"
@@ -122,7 +123,7 @@ static int run_set(struct fuse_request *request)
         return result;
     if (!may_set(request, &now, fields))
         return -EPERM;
-    result = operation_set_attributes(volume, inode, &wanted, fields, &now);
+    result = change_set_attributes(volume, inode, &wanted, fields, &now);
     if (result == 0)
         operation_recall(volume, inode); // an ioctl changes nothing that the kernel knows of
     return result;

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "fs/changes/change_repeat.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/volume/volume.h"
 
@@ -174,8 +175,17 @@ int fuse_server_resume(struct fuse_server *server)
 {
     struct resumption resumption = {.server = server};
     struct volume *volume = server->volume;
+    struct change_repetition changes;
+    if (server->state->changes_serial < server->state->file_serial)
+        intent_log_reset(&server->state->changes, 0);
+    int result = change_repeat_all(volume, &server->state->changes, &changes);
+    if (result != 0)
+        return result;
+    if (changes.repeated_count + changes.lost_count > 0)
+        log_notice(volume->log, "uncommitted changes: %u repeated, %u lost", changes.repeated_count,
+                   changes.lost_count);
     server->is_successor = true;
-    server->marker_unique = ++server->state->file_serial * 2 + 1;
+    server->marker_unique = fuse_state_next_serial(server->state) * 2 + 1;
     wait_queue_init(&resumption.ended);
     list_records(&resumption);
     for (; resumption.running < INODES_AT_ONCE && resumption.running < resumption.count;
@@ -184,7 +194,7 @@ int fuse_server_resume(struct fuse_server *server)
     while (resumption.running > 0)
         wait_queue_wait(volume->scheduler, &resumption.ended);
     free(resumption.records);
-    int result = volume_check_gate(volume);
+    result = volume_check_gate(volume);
     if (result != 0 && result != -EAGAIN)
         return result;
     held_pool_forget_earlier(&server->held_pool);

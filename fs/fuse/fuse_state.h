@@ -20,6 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/data/intent_log.h"
 #include "fs/files/held_appends.h"
 #include "fs/files/live_inode.h"
 #include "fs/files/receipts.h"
@@ -105,7 +106,16 @@ struct fuse_state {
     uint8_t slot_buffers[FUSE_STATE_SLOTS][FUSE_STATE_REQUEST_BYTES];
     // They count only for a table that announces them, and its version guards them.
     struct held_buffer held_buffers[FUSE_STATE_HELD_BUFFERS];
+    struct intent_log changes; // it has a version of its own
+    // Less than `file_serial` if a worker that does not know `changes` has served since.
+    _Atomic uint64_t changes_serial;
 };
+
+static inline uint64_t fuse_state_next_serial(struct fuse_state *state)
+{
+    state->changes_serial = state->file_serial + 1;
+    return ++state->file_serial;
+}
 
 // A process's view of it.
 struct fuse_state_map {

@@ -183,6 +183,10 @@ static bool is_plain(fuse_req_t fuse, const struct fuse_file_info *info)
     if ((info->flags & (O_APPEND | O_DSYNC)) != 0 ||
         (info->writepage ? handle->may_have_old_pages : !handle->has_marked))
         return false;
+    // The writes of a young descriptor are recorded (rule 155).
+    if (fuse_server_of(fuse)->config.outlives_worker && !info->writepage &&
+        !atomic_load(&handle->settles_changes))
+        return false;
     if (atomic_load_explicit(&handle->has_capability, memory_order_relaxed))
         return false;
     return fuse_req_ctx(fuse)->uid == 0 ||

@@ -131,8 +131,10 @@ static void forget_noted_times(struct open_inode *open, unsigned fields)
 {
     if (open == NULL || SABOTAGE(times_keep_noted))
         return;
-    if ((fields & (SET_MTIME | SET_MTIME_NOW)) != 0)
+    if ((fields & (SET_MTIME | SET_MTIME_NOW)) != 0) {
         atomic_store(&open->pass.modified_ns, 0);
+        intent_log_keep_mtime(open->volume->intent_log, open->pending_record);
+    }
     if ((fields & (SET_ATIME | SET_ATIME_NOW)) != 0)
         atomic_store(&open->pass.accessed_ns, 0);
 }

@@ -5,6 +5,7 @@
 
 #include "base/block/block_device.h"
 #include "base/error.h"
+#include "fs/files/open_file.h"
 #include "fs/operations/operation.h"
 
 enum { PIECE_BYTES = 1 << 20 };
@@ -41,6 +42,7 @@ static ssize_t clone_piece(struct copying *c)
         return 0;
     ssize_t cloned =
         operation_clone_range(c->volume, c->from, from, c->to, to, c->length - c->done);
+    c->to->lacks_record |= cloned > 0;
     return cloned < 0 && error_is_check((int)cloned) ? 0 : cloned; // what is damaged may be read
 }
 

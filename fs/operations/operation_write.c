@@ -137,7 +137,7 @@ static void unlock(struct writing *w)
 // Whether the data may go to the device without the lock: then others may plan their writes.
 static bool can_unlock(const struct writing *w)
 {
-    return !w->is_growing && !w->is_part && !open_inode_is_long(w->open);
+    return !w->is_growing && !w->is_part && !w->is_recorded && !open_inode_is_long(w->open);
 }
 
 // Every block with data around the range's that was written keeps lanes out while it is read,
@@ -609,6 +609,31 @@ static int write_in_order(struct writing *w, struct recent_write *recent)
     return result;
 }
 
+// With write-intent records of its own, the file needs none in the intent log. Only such a file's
+// copies let the lock go.
+static void record_write(struct open_file *file, const struct writing *w, const uint8_t *data)
+{
+    struct open_inode *open = w->open;
+    struct volume *volume = open->volume;
+    if (w->is_unlocked || open->receipts != NULL || volume->intent_log == NULL) {
+        file->lacks_record = true;
+        return;
+    }
+    const bool is_pending = open_inode_has_unmapped(open) && !SABOTAGE(repeat_write_ends_early);
+    const struct change_request change = {
+        .of = {.kind = CHANGE_WRITE, .inode = open->number, .offset = w->offset},
+        .data = data,
+        .data_bytes = w->length};
+    const struct change_trace trace = {.ticket = is_pending ? CHANGE_PENDING : open->ticket,
+                                       .count = 1,
+                                       .inodes = {live_inode_identify(&w->inode)}};
+    const uint64_t record =
+        intent_log_add(volume->intent_log, &change, &trace, open->pending_record);
+    file->lacks_record |= record == 0;
+    if (record != 0 && is_pending)
+        open->pending_record = record;
+}
+
 // Bytes written; the rest is for the next round. `recent` is the caller's to remove; NULL: these
 // are pages that the kernel writes back.
 static ssize_t write_round(struct open_file *file, struct recent_write *recent, uint64_t *offset,
@@ -623,6 +648,7 @@ static ssize_t write_round(struct open_file *file, struct recent_write *recent, 
     w->data = data;
     w->source = source;
     w->is_page = is_page;
+    w->is_recorded = file->records_writes && !is_page;
     w->holds = file->holds_appends && !is_page;
     w->set.flags = is_page ? LOCK_FOR_KERNEL_WRITE : 0;
     int result =
@@ -631,6 +657,9 @@ static ssize_t write_round(struct open_file *file, struct recent_write *recent, 
         result = place(w, file, *offset, length);
         if (result == 0 && w->length > 0)
             result = write_in_order(w, recent);
+        w->open->volume->page_write_count += is_page;
+        if (result == 0 && w->is_recorded)
+            record_write(file, w, data);
         if (!w->is_unlocked)
             live_inode_release(&w->inode, &w->set);
     }
@@ -703,7 +732,7 @@ ssize_t operation_write_from(struct volume *volume, struct open_file *file, uint
     if (result != 0)
         return result;
     file->has_allocated = true;
-    if (operation_writes_together(file, offset, length)) {
+    if (!file->records_writes && operation_writes_together(file, offset, length)) {
         ssize_t written = operation_write_together(file, offset, buffer, length);
         if (written != 0)
             return written;

@@ -113,7 +113,28 @@ void operation_detach_receipts(struct volume *volume, struct open_file *file)
         journal_commit_ticket(volume->journal, open->ticket);
 }
 
+void operation_begin_intent_log(struct volume *volume, struct intent_log *log)
+{
+    if (volume->journal == NULL)
+        return;
+    intent_log_reset(log, volume->options.held_bytes);
+    journal_publish_progress(volume->journal, &log->progress);
+    volume->intent_log = log;
+}
+
 // --- in the next incarnation ---------------------------------------------------------------------
+
+int operation_identify(struct volume *volume, uint64_t number, struct changed_inode *out)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    int result = live_inode_acquire(&inode, &set, volume, number, LOCK_SHARED);
+    if (result != 0)
+        return result;
+    *out = live_inode_identify(&inode);
+    live_inode_release(&inode, &set);
+    return 0;
+}
 
 static bool is_writable(const struct resume_file *file)
 {

@@ -18,6 +18,8 @@
 
 #include "fs/operations/holder_mark.h"
 
+struct intent_log;
+struct changed_inode;
 struct receipts;
 
 struct resume_record {
@@ -53,7 +55,14 @@ int operation_attach_receipts(struct volume *volume, struct open_file *file,
 // Waits.
 void operation_detach_receipts(struct volume *volume, struct open_file *file);
 
+// From now on change_run (fs/changes/change.h), and files that `records_writes`, leave records in
+// `log`, which is emptied and outlives the volume.
+void operation_begin_intent_log(struct volume *volume, struct intent_log *log);
+
 // --- in the next incarnation ---------------------------------------------------------------------
+
+// 0; -ESTALE if there is no such inode; an error of the volume. Waits.
+int operation_identify(struct volume *volume, uint64_t number, struct changed_inode *out);
 
 // One descriptor.
 struct resume_file {

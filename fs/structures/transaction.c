@@ -87,8 +87,7 @@ void transaction_change_inode(struct transaction *transaction, struct inode *ino
     store_announced_time(inode);
     if (!inode->is_tidying)
         transaction->volume->upcalls->inode_table_note_change(
-            transaction->volume, inode->number, journal_transaction_ticket(transaction->handle),
-            transaction->is_unseen);
+            inode, journal_transaction_ticket(transaction->handle), transaction->is_unseen);
 }
 
 void transaction_adopt_inode(struct transaction *transaction, struct inode *inode)

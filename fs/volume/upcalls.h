@@ -12,6 +12,7 @@
 struct allocator;
 struct cache;
 struct glimpses;
+struct inode;
 struct inode_table;
 struct journal_handle;
 struct lock_hooks;
@@ -44,8 +45,7 @@ struct volume_upcalls {
     int (*volume_allow_shared_maps)(struct volume *volume);
 
     // From a transaction: open files and quotas follow its changes.
-    void (*inode_table_note_change)(struct volume *volume, uint64_t number, uint64_t ticket,
-                                    bool is_unseen);
+    void (*inode_table_note_change)(const struct inode *inode, uint64_t ticket, bool is_unseen);
     void (*past_blocks_note)(struct volume *volume, uint64_t number);
     int (*quota_charge_begin)(struct quota *quota, struct quota_charge *charge);
     bool (*quota_charge_is_covered)(struct quota *quota, const struct quota_charge *charge);
@@ -53,6 +53,10 @@ struct volume_upcalls {
                                struct journal_handle *handle);
     void (*quota_charge_end)(struct quota *quota, struct quota_charge *charge);
     int (*quota_take)(struct quota *quota, struct quota_charge *charge);
+
+    // From a commit.
+    void (*inode_table_note_seal)(struct volume *volume, uint64_t number, uint64_t old_stamp,
+                                  uint64_t new_stamp);
 
     // From the quota switch: the superblock's feature bits have changed.
     void (*volume_spread_update)(struct volume *volume);

@@ -39,6 +39,14 @@ static void journal_failed(void *user, int error)
     volume_fail(user, error, "writing the journal");
 }
 
+static void journal_sealed_inode(void *user, uint64_t number, uint64_t old_stamp,
+                                 uint64_t new_stamp)
+{
+    struct volume *volume = user;
+    if (volume->intent_log != NULL)
+        volume->upcalls->inode_table_note_seal(volume, number, old_stamp, new_stamp);
+}
+
 struct volume *volume_new(const struct volume_config *config)
 {
     struct volume *volume = calloc(1, sizeof(*volume));
@@ -59,6 +67,7 @@ struct volume *volume_new(const struct volume_config *config)
     volume->journal_context = (struct journal_format_context){
         .user = volume,
         .failed = journal_failed,
+        .sealed_inode = journal_sealed_inode,
     };
     for (int i = 0; i < 16; i++)
         volume->journal_context.format_id[i] = config->geometry.format_id[i];

@@ -24,6 +24,7 @@
 struct allocator;
 struct borrower;
 struct cache;
+struct intent_log;
 struct held_pool;
 struct freeze;
 struct freeze_gate;
@@ -49,7 +50,7 @@ struct volume_options {
     bool strict_atime;       // else relatime
     bool no_atime, no_directory_atime;
     uint64_t cache_bytes;   // of metadata kept in memory; 0: CACHE_BYTES_DEFAULT
-    uint64_t held_bytes;    // of appends that are acknowledged from memory
+    uint64_t held_bytes;    // of appends that are acknowledged from memory; and of the intent log
     uint32_t shown_extents; // of a file that lanes are shown at once; 0: SHOWN_EXTENTS_MAX
     uint32_t shown_bytes;   // of the maps of all lanes; 0: half of the cache
     bool shares_small_maps; // a clone of any file shares its map, which lets tests use small ones
@@ -108,8 +109,11 @@ struct volume {
     struct freeze_gate *freeze_gate; // of it
     struct borrower *borrower;       // NULL: nothing is lent to the kernel
     struct held_pool *held_pool;     // the front end's; NULL: no append is held
-    uint64_t last_read_tag;          // given to a file (base/block/read_cache.h)
-    bool has_unreported_loss;        // acknowledged writes were discarded: for a sync of the volume
+    struct intent_log *intent_log;   // likewise; NULL: changes do not outlive the worker
+    uint64_t page_write_count;       // these have no record in the intent log
+    uint64_t synced_page_write_count;
+    uint64_t last_read_tag;   // given to a file (base/block/read_cache.h)
+    bool has_unreported_loss; // acknowledged writes were discarded: for a sync of the volume
     struct journal_format_context journal_context;
     LIST_HEAD(, interruptible) interruptibles; // fs/locks/interruptible.h
     int failure;                               // 0, or the negative error that ended this mount

@@ -469,6 +469,11 @@ tests/unit/test_kept_in_memory_SOURCES   := tests/unit/fs/operations/test_kept_i
 tests/unit/test_kept_in_memory_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_kept_in_memory_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_repeated_changes
+tests/unit/test_repeated_changes_SOURCES   := tests/unit/fs/operations/test_repeated_changes.c $(OPERATION_WORLD)
+tests/unit/test_repeated_changes_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_repeated_changes_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_quota_count
 tests/unit/test_quota_count_SOURCES   := tests/unit/fs/quota/test_quota_count.c \
                                          tests/sim/node/handoff_world.c $(OPERATION_WORLD)
@@ -487,6 +492,7 @@ $(eval $(call UNIT_HUNT,background,test_background_work))
 $(eval $(call UNIT_HUNT,stall,test_stalled_host))
 $(eval $(call UNIT_HUNT,long,test_long_requests))
 $(eval $(call UNIT_HUNT,memory,test_kept_in_memory))
+$(eval $(call UNIT_HUNT,repeat,test_repeated_changes))
 $(eval $(call UNIT_HUNT,recount,test_quota_count))
 endif
 

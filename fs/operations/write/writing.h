@@ -44,6 +44,7 @@ struct writing {
     bool commits;          // instead of leaving write-intent records
     bool holds;            // its new blocks stay in memory (fs/files/held_appends.h)
     bool has_written_head; // its part of the first block, with content that left the inode
+    bool is_recorded;      // in the intent log, in its order among the flushes
     bool is_unlocked;      // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;

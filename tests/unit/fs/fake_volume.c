@@ -620,6 +620,15 @@ int operation_sync_file(struct volume *volume, struct open_file *file, bool data
     return 0;
 }
 
+void operation_begin_intent_log(struct volume *, struct intent_log *)
+{
+}
+
+int operation_identify(struct volume *, uint64_t, struct changed_inode *)
+{
+    return -ESTALE;
+}
+
 int operation_commit_file(struct volume *volume, struct open_file *file)
 {
     (void)volume, (void)file;

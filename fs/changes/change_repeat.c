@@ -291,15 +291,25 @@ static void repeat_records(struct repeating *r)
     }
 }
 
+// NULL if the records can be used.
+static const char *find_flaw(const struct intent_log *log)
+{
+    uint64_t position = log->tail;
+    if (log->is_being_repeated) // the new numbers are not known any more
+        return "a worker has ended while it repeated them";
+    while (intent_log_next(log, &position) != NULL)
+        continue;
+    return position < log->head ? "their records cannot be read" : NULL;
+}
+
 int change_repeat_all(struct volume *volume, struct intent_log *log, struct change_repetition *done)
 {
     struct repeating r = {volume, log, log->progress.durable_ticket, NULL, NULL, done};
     const uint64_t started = log->progress.started_ticket;
     *done = (struct change_repetition){};
-    if (log->is_being_repeated) { // the new numbers are not known any more
-        log_error(
-            volume->log, ERROR_CHANGE_LOST,
-            "a worker has ended while it repeated the last changes of another: some may be lost");
+    const char *flaw = find_flaw(log);
+    if (flaw != NULL) {
+        log_error(volume->log, ERROR_CHANGE_LOST, "the last changes may be lost: %s", flaw);
         done->lost_count++;
         intent_log_reset(log, 0);
     }

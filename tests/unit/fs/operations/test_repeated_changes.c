@@ -439,6 +439,19 @@ static void test_a_commit_of_unknown_outcome_is_reported(void **)
     expect_outcome(create_and_start_the_commit, act_as_another_node, 1, "*(c 100677*");
 }
 
+static void damage_a_record(void *argument)
+{
+    struct host *host = argument;
+    uint64_t position = host->left_log->tail;
+    intent_log_next(host->left_log, &position);
+    host->left_log->bytes[position % host->left_log->capacity] ^= 1;
+}
+
+static void test_a_record_that_cannot_be_read_is_reported(void **)
+{
+    expect_outcome(create_then_move, damage_a_record, 1, "(a 100600*(b *");
+}
+
 // --- changes without a record --------------------------------------------------------------------
 
 static void cut_b(void *argument)
@@ -502,6 +515,7 @@ static int run_unit_tests(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_changes_of_another_node_stay),
         cmocka_unit_test(test_a_commit_of_unknown_outcome_is_reported),
+        cmocka_unit_test(test_a_record_that_cannot_be_read_is_reported),
         cmocka_unit_test(test_what_cannot_be_repeated_is_durable_first),
         cmocka_unit_test(test_a_change_without_a_record_is_committed),
         cmocka_unit_test(test_each_answered_change_outlives_the_worker),

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/block/loop_device.h"
 #include "base/cleanup.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
@@ -25,7 +26,6 @@ enum {
     FORBIDS_WRITING = VHD_LOCK_FORBIDS + VHD_LOCK_WRITE,
     MARKS_LOOP = VHD_LOCK_END - 1, // QEMU has no permission with this number
     SECTOR_BYTES = 512,
-    ATTACH_ATTEMPTS = 64,
     // The locks of a device that has just been detached are released a moment later.
     RELEASE_LOOKS = 30,
     RELEASE_LOOK_US = 100000,
@@ -88,18 +88,6 @@ static bool lock_image(int descriptor, bool is_read_only, bool is_incoming)
     return false;
 }
 
-// 0 or a negative errno; -EBUSY if another process has taken the free device first.
-static int attach_to_free_device(const struct loop_config *config, struct text *path)
-{
-    CLEANUP_CLOSE int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-    int number = control < 0 ? -1 : ioctl(control, LOOP_CTL_GET_FREE);
-    if (number < 0)
-        return -errno;
-    text_add(path, "/dev/loop%d", number);
-    CLEANUP_CLOSE int device = open(path->bytes, O_RDWR | O_CLOEXEC);
-    return device >= 0 && ioctl(device, LOOP_CONFIGURE, config) == 0 ? 0 : -errno;
-}
-
 static int attach(const struct cli_call *call, int descriptor, bool is_read_only)
 {
     const struct loop_config config = {
@@ -108,15 +96,12 @@ static int attach(const struct cli_call *call, int descriptor, bool is_read_only
         .info.lo_file_name = REFERENCE,
         .info.lo_flags = LO_FLAGS_DIRECT_IO | (is_read_only ? LO_FLAGS_READ_ONLY : 0),
     };
-    int result = -EBUSY;
-    for (unsigned attempt = 0; attempt < ATTACH_ATTEMPTS && result == -EBUSY; attempt++) {
-        TEXT(path, 32);
-        result = attach_to_free_device(&config, &path);
-        if (result == 0)
-            return tool_report(call, tool_result_text("device", path.bytes), "%s", path.bytes);
-    }
+    TEXT(path, 32);
+    CLEANUP_CLOSE int device = loop_device_attach(&config, &path);
+    if (device >= 0)
+        return tool_report(call, tool_result_text("device", path.bytes), "%s", path.bytes);
     return tool_fail(TOOL_EXIT_FAILURE, "%s: cannot set up a loop device: %s", call->operands[0],
-                     strerror(-result));
+                     strerror(-device));
 }
 
 // An export locks all of the bytes exclusively.

@@ -56,6 +56,8 @@ struct status_source {
     struct status_queries *queries; // likewise
     bool are_exports_restored;      // until then the export verbs wait
     struct wait_queue restored;
+    bool is_syncing;
+    uint64_t synced_ns; // when the last sync began that has ended
 };
 
 // Call it once, when the previous worker's exports have been restored or the start has failed.

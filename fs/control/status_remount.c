@@ -5,6 +5,7 @@
 #include <sys/mount.h>
 
 #include "base/json.h"
+#include "base/runtime/environment.h"
 #include "base/text.h"
 #include "fs/control/status.h"
 #include "fs/control/status_volume.h"
@@ -55,4 +56,25 @@ int status_remount(struct status_source *source, struct json_object *arguments,
     volume->options.no_directory_atime = (wanted.mount_flags & MS_NODIRATIME) != 0;
     volume->options.strict_atime = wanted.atime == MOUNT_STRICTATIME;
     return wanted.is_read_only ? operation_sync_volume(volume) : 0;
+}
+
+// The changes that a failed worker has acknowledged are repeated by the next, before it has `fuse`.
+int status_sync(struct status_source *source, struct json_object *arguments,
+                struct json_object *result, const char **why)
+{
+    (void)result;
+    const uint64_t since_ns = json_number(arguments, "since_ns");
+    const uint64_t now_ns = environment_boot_ns(source->volume->environment);
+    if (source->synced_ns > since_ns)
+        return 0;
+    *why = "the volume is not synced yet";
+    if (source->fuse == NULL || source->is_syncing)
+        return -EAGAIN;
+    source->is_syncing = true;
+    operation_sync_volume(source->volume); // sync(2) has no result
+    source->is_syncing = false;
+    if (volume_check(source->volume) != 0 && source->mount_state != NULL)
+        return -EAGAIN;
+    source->synced_ns = now_ns;
+    return 0;
 }

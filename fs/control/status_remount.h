@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The daemon's part of `mount -o remount`. mount.lunfs asks whether it would be done, has the
-// kernel change its flags, and asks again:
+// The daemon's part of what the kernel does to a mount without asking it: a remount, and sync(2).
+// mount.lunfs asks whether a remount would be done, has the kernel change its flags, and asks
+// again:
 //
 //   remount {"options": "ro,noatime", "dry_run": true}  ─►  {"kernel_flags": 1025}
 //
@@ -16,3 +17,8 @@ struct status_source;
 // writing; each with a sentence in *why, which lives as long as `result`. Waits.
 int status_remount(struct status_source *source, struct json_object *arguments,
                    struct json_object *result, const char **why);
+
+// 0 once a sync of the volume has ended that began after `since_ns`, a time of CLOCK_BOOTTIME; what
+// it could not store fails the next fsync. -EAGAIN: ask again with the same time. Waits.
+int status_sync(struct status_source *source, struct json_object *arguments,
+                struct json_object *result, const char **why);

@@ -32,6 +32,7 @@
 #include "fs/daemon/lun_holder.h"
 #include "fs/daemon/supervisor.h"
 #include "fs/daemon/supervisor_restart.h"
+#include "fs/daemon/sync_listener.h"
 #include "fs/daemon/worker.h"
 #include "fs/fuse/fuse_state.h"
 #include "fs/guard/guard.h"
@@ -466,9 +467,12 @@ static int run_holding_luns(struct invocation *invocation, int parent)
     }
     own->holder_pid = holder.process;
     own->holder = holder.descriptor;
+    const struct sync_listener listener =
+        sync_listener_start(own->volume_id, invocation->options.stall_timeout_ms, log);
     int exit_code = invocation->options.no_rejoin || invocation->options.no_recovery
                         ? guard_incarnation(invocation, NULL, parent, own->run_lock)
                         : supervise(invocation, parent);
+    sync_listener_stop(&listener);
     lun_holder_stop(&holder);
     return exit_code;
 }

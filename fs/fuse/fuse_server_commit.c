@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes names and attributes durable soon after they change, and files soon after their last writer
-// has closed them. Most kernels do not pass sync(2) and syncfs(2) on to FUSE, so `cp; mv; sync`
-// would otherwise be safe only after 5 s.
+// has closed them. The kernel passes neither syncfs(2) nor, before 6.18, sync(2) on, so `cp; mv;
+// sync` would otherwise be safe only after 5 s.
 //
 // The first close after a quiet time starts a commit at once. Further ones share a commit, and
 // commits begin 100 ms apart at least, so that unpacking many small files does not flush the LUN

@@ -192,6 +192,7 @@ int worker_mount_start(struct worker_mount *mount, struct fuse_server_config *co
     mount->volume = config->volume;
     mount->cluster = cluster;
     mount->locks = locks;
+    config->helper_socket = mount->context->helper_socket;
     config->outlives_worker = supervision != NULL;
     config->state = supervision != NULL ? supervision->state : &mount->own_state;
     int result = supervision != NULL ? 0 : fuse_state_create(&mount->own_state);

@@ -38,6 +38,7 @@ struct fuse_server_config {
     bool outlives_worker;               // another worker will serve the mount after this one
     int descriptor;                     // these two are set by fuse_server_start
     uint32_t connection;
+    int helper_socket;     // fs/guard/guard_helper.h; the server's to read once it has started
     const char *directory; // the mount point, for the log
     uint32_t lane_count;   // 1 to FUSE_SERVER_LANES_MAX
     // Both are called once, on the core's thread. `ended` comes after `live`, or without it when

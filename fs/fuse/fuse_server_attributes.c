@@ -50,6 +50,11 @@ static void remember_space(struct fuse_state *state, const struct statvfs *space
 static int run_get_attributes(struct fuse_request *request)
 {
     struct attributes *out = &request->out.attributes;
+    const struct attributes *held = fuse_sizes_in_correction(request->server, request->node);
+    if (held != NULL) { // a new holder of its lock might wait for the read that waits for this
+        *out = *held;
+        return 0;
+    }
     int result =
         operation_get_attributes(request->server->volume, fuse_request_inode(request), out);
     result = fuse_node_check(request->server, request->node, result, out);
@@ -58,6 +63,7 @@ static int run_get_attributes(struct fuse_request *request)
     if (result != 0)
         return result;
     fuse_remains_note(&request->server->remains, request->node, 0, out);
+    fuse_sizes_note_told(request->server, out, false);
     if (request->node == FUSE_ROOT_ID)
         remember_root(request->server->state, &out->stat);
     request->loan_s = request->server->is_lending
@@ -92,6 +98,7 @@ static int run_set_attributes(struct fuse_request *request)
         return result;
     fuse_remains_note(&request->server->remains, request->node, 0, out);
     fuse_directory_cache_note(request->server, out);
+    fuse_sizes_note_told(request->server, out, (request->in.set.fields & SET_SIZE) != 0);
     if ((request->in.set.fields & SET_MODE) != 0)
         fuse_handles_note_mode(request->server, out->inode, out->stat.st_mode);
     return 0;

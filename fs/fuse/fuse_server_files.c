@@ -56,6 +56,10 @@ static int check_opened(struct fuse_request *request, struct open_file *file,
         struct attributes empty = {.stat = {.st_size = 0}};
         result = change_set_attributes(request->server->volume, fuse_request_inode(request), &empty,
                                        SET_SIZE | SET_MTIME_NOW, &empty);
+        if (result == 0) {
+            *now = empty;
+            fuse_sizes_note_told(request->server, now, true);
+        }
     }
     if (result != 0)
         operation_release(request->server->volume, file);
@@ -204,15 +208,12 @@ static int run_read(struct fuse_request *request)
     struct open_file *file = request->handle->file;
     uint64_t offset = request->in.data.offset;
     size_t length = request->in.data.length;
-    request->is_page_read = request->in.data.is_page;
-    ssize_t result =
-        request->in.data.is_page
-            ? operation_fill(server->volume, file, request->node, offset, request->buffer, length)
-            : operation_read(server->volume, file, offset, request->buffer, length);
+    ssize_t result = request->in.data.is_page
+                         ? operation_fill(server->volume, file, request->node, offset,
+                                          request->buffer, length, fuse_sizes_correct, request)
+                         : operation_read(server->volume, file, offset, request->buffer, length);
     if (result < 0)
         return (int)result;
-    if (result == 0 && request->in.data.is_page && offset > 0)
-        fuse_request_wait_for_earlier_reads(request);
     request->out.bytes = (size_t)result;
     return 0;
 }

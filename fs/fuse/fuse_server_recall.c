@@ -193,12 +193,7 @@ static void recall(struct borrower *borrower, const struct loan_recall *what)
     struct environment *environment = server->volume->environment;
     struct fuse_recall mine = {.timer.fire = on_stuck, .what = *what};
     environment_timer_arm(environment, &mine.timer, environment_boot_ns(environment) + stuck_ns);
-    // The kernel would wait for the same reads, so this cannot deadlock where that does not.
-    server->recalls_waiting++;
-    if ((what->loans & LOAN_PAGES) != 0 && what->length == 0)
-        fuse_server_wait_for_page_reads(server, what->node);
     enlist(server, &mine);
-    strike_off(server);
     while (!mine.is_done)
         wait_queue_wait(server->volume->scheduler, &server->recall_waiters);
     environment_timer_disarm(environment, &mine.timer);

@@ -197,8 +197,6 @@ static void request_free(struct fuse_request *request)
 {
     struct fuse_server *server = request->server;
     LIST_REMOVE(request, alive);
-    if (request->delays_recall)
-        wait_queue_wake_all(server->volume->scheduler, &server->recall_waiters);
     io_buffers_give(server->buffers, request->buffer, request->buffer_bytes);
     free(request);
     if (atomic_fetch_sub_explicit(&server->alive_count, 1, memory_order_relaxed) == 1)
@@ -413,6 +411,7 @@ int fuse_reply_request_entry(struct fuse_request *request)
     entry.entry_timeout = request->loan_s;
     fuse_remains_note(&request->server->remains, entry.ino, 1, &request->out.attributes);
     fuse_directory_cache_note(request->server, &request->out.attributes);
+    fuse_sizes_note_told(request->server, &request->out.attributes, false);
     int result = fuse_reply_entry(request->fuse, &entry);
     if (result != 0)
         fuse_remains_forget(&request->server->remains, entry.ino, 1);

@@ -59,6 +59,8 @@ struct fuse_deadline_queue {
 // a handle's RELEASE after all its other requests were answered.
 enum { LOCK_FILTER_SLOTS = 256 };
 
+enum { FUSE_TOLD_SIZES = 256 };
+
 struct fuse_handle {
     LIST_ENTRY(fuse_handle) link;
     LIST_ENTRY(fuse_handle) bucket_link;
@@ -87,6 +89,7 @@ struct fuse_handle {
     _Atomic bool has_marked;               // other nodes can tell that it changes the file
     _Atomic bool awaits_locks;             // it continues once a reader has released its lock
     uint64_t volatile_count;               // how often a change was answered without that
+    _Atomic uint64_t kernel_size_max;      // the largest size that the kernel may have been told
     struct {
         uint64_t at_ns; // 0: none
         TAILQ_ENTRY(fuse_handle) link;
@@ -121,8 +124,6 @@ struct fuse_request {
     bool changes_file;                // through `handle`
     bool is_page_write;               // the kernel writes back a mapping
     bool may_be_old_page; // the kernel may have queued it before it dropped the old pages
-    bool is_page_read;    // and has asked for its lock
-    bool delays_recall;   // an invalidation waits for its answer
     bool is_at_gate;
     bool was_patrolled;    // it has been here for a while
     bool is_killed;        // nobody waits for the answer any more
@@ -296,7 +297,12 @@ struct fuse_server {
     uint64_t retaking_inode; // its locks must not change meanwhile; 0: none
 
     // Loans (fuse_server_recall.c). Lists: last in, first out.
-    bool keeps_pages;   // data may be lent; from the start on
+    bool keeps_pages; // data may be lent; from the start on
+    struct told_size {
+        uint64_t inode, size;
+    } told_sizes[FUSE_TOLD_SIZES]; // the latest ones, by inode number
+    LIST_HEAD(, size_correction) size_corrections;
+    uint32_t size_correction_count;
     bool can_epochs;    // the kernel can be told to drop names; from INIT on
     bool is_lending;    // names and attributes
     bool skips_recalls; // the readers stop, so the kernel could wait for an answer for ever
@@ -362,11 +368,18 @@ void fuse_request_gate_timer(struct environment_timer *timer);
 void fuse_request_patrol_timer(struct environment_timer *timer);
 // Core thread: lets the waiters at the gate look again.
 void fuse_request_wake_gate(struct fuse_server *server);
-// Core, in the coroutine of a page read that found no data and holds no lock: waits until the page
-// reads of lower offsets in that file are answered.
-void fuse_request_wait_for_earlier_reads(struct fuse_request *request);
-// Core, in a coroutine: waits until the page reads of `node` that have begun by now are answered.
-void fuse_server_wait_for_page_reads(struct fuse_server *server, fuse_ino_t node);
+// The kernel's sizes (fuse_server_sizes.c). Core: a reply will have these attributes. `is_taken`:
+// the kernel cannot discard them.
+void fuse_sizes_note_told(struct fuse_server *server, const struct attributes *told, bool is_taken);
+uint64_t fuse_sizes_at_open(const struct fuse_server *server, const struct attributes *opened);
+// Any thread: whether the kernel may expect more than `bytes` of this page read.
+bool fuse_sizes_is_read_too_short(const struct fuse_handle *handle, uint64_t offset, size_t length,
+                                  size_t bytes);
+// The fill_end of a page read, whose request is the context.
+fill_end fuse_sizes_correct;
+// Core: the attributes of a node whose size is being corrected, else NULL. Its lock is held.
+const struct attributes *fuse_sizes_in_correction(const struct fuse_server *server,
+                                                  fuse_ino_t node);
 // Core, in the coroutine of a request that holds no lock: operation_reclaim_some, after the files
 // that were closed before the request are released.
 struct reclaim;

@@ -63,13 +63,6 @@ static bool fills_pages(const struct fuse_file_info *info)
     return info->lock_owner == 0;
 }
 
-// A page read behind the end must not overtake the one that tells the kernel the size
-// (fuse_server_read_order.c).
-static bool needs_order(bool is_page, ssize_t result)
-{
-    return is_page && result == 0;
-}
-
 // QEMU finds the alignment of O_DIRECT by ever longer reads at offset 0, and assumes 4096 if one
 // byte works. Only these are refused: programs may rely on other unaligned direct I/O.
 static bool is_misaligned_probe(const struct fuse_server *server, const struct fuse_file_info *info,
@@ -153,7 +146,7 @@ static bool read_on_lane(const struct fuse_server *server, struct lane *lane, st
 static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t offset,
                         struct fuse_file_info *info)
 {
-    // Reads into pages stay with their thread: their order matters (needs_order).
+    // Reads into pages stay with their thread: only it checks them against the kernel's size.
     if (!fills_pages(info) && hand_to_engine(fuse, info, offset, length, NULL))
         return;
     struct fuse_server *server = fuse_server_of(fuse);
@@ -167,7 +160,9 @@ static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t o
     else if (lane != NULL &&
              read_on_lane(server, lane, handle->pass, info, (uint64_t)offset, length, &data,
                           &result) &&
-             fuse_lane_may_answer(server, handle, false, result) && !needs_order(is_page, result))
+             fuse_lane_may_answer(server, handle, false, result) &&
+             !(is_page && result >= 0 &&
+               fuse_sizes_is_read_too_short(handle, (uint64_t)offset, length, (size_t)result)))
         answer_data(fuse, data, result);
     else
         fuse_files_forward_read(fuse, node, (uint64_t)offset, length, info, is_page);

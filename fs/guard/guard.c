@@ -160,6 +160,7 @@ static void take_message(struct guard *guard, const struct guard_message *messag
     case GUARD_MOUNT:
     case GUARD_UNMOUNT:
     case GUARD_ABORT_MOUNT:
+    case GUARD_CORRECT_SIZE:
         break;
     }
 }

@@ -19,6 +19,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/host/clock.h"
+#include "base/host/descriptors.h"
 #include "base/log.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/export/blockdev/blockdev_helper.h"
@@ -26,6 +27,7 @@
 #include "fs/export/ublk/ublk_driver.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/guard/guard_luns.h"
+#include "fs/guard/guard_size.h"
 #include "fs/probe/lun_stack.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_options.h"
@@ -276,6 +278,16 @@ static void hear_guard(struct helper *helper)
     helper->is_over = got < 0;
 }
 
+static void correct_size(const struct helper *helper, const struct guard_message *question)
+{
+    if (fork_apart(helper) != 0)
+        return;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    descriptors_keep_only(&helper->worker, 1);
+    guard_size_correct(helper->config->directory, question, helper->worker);
+    _exit(0);
+}
+
 static void hear_worker(struct helper *helper)
 {
     struct guard_message message;
@@ -287,6 +299,8 @@ static void hear_worker(struct helper *helper)
         mount_once(helper);
     else if (got > 0 && message.type == GUARD_UNMOUNT && helper->has_mounted)
         unmount(helper);
+    else if (got > 0 && message.type == GUARD_CORRECT_SIZE && helper->has_mounted)
+        correct_size(helper, &message);
 }
 
 // Without an answer the worker tries again.

@@ -5,7 +5,7 @@
 // do these things, only ask for them: what is mounted where, and which command is run, was fixed
 // when lunfsd started.
 //
-//     worker ── mount, once ──────────► helper ── fork, exec ──► fence command
+//     worker ── mount, once; a size ──► helper ── fork, exec ──► fence command
 //     guard ─── fence, unmount, abort ─►   │  ──── fork ───────► unmount, abort, reservation
 //           ◄── result ────────────────────┘
 //

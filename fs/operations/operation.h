@@ -168,9 +168,11 @@ ssize_t operation_read(struct volume *volume, struct open_file *file, uint64_t o
 // -EFBIG if it has more than `capacity`.
 ssize_t operation_read_whole(struct volume *volume, uint64_t inode, void *buffer, size_t capacity);
 // As operation_read, for pages that the kernel fills: on a mount that lends them it keeps them
-// until they are called in from `node`, its name for the inode.
+// until they are called in from `node`, its name for the inode. If the file ends after `bytes` of
+// them, `end` is called while the lock is still held. It may wait, and may be NULL.
+typedef void fill_end(void *context, const struct attributes *file, size_t bytes);
 ssize_t operation_fill(struct volume *volume, struct open_file *file, uint64_t node,
-                       uint64_t offset, void *buffer, size_t length);
+                       uint64_t offset, void *buffer, size_t length, fill_end *end, void *context);
 // O_APPEND in the file's flags: `offset` is ignored and the end of file is taken under the lock.
 ssize_t operation_write(struct volume *volume, struct open_file *file, uint64_t offset,
                         const void *buffer, size_t length);

@@ -84,7 +84,7 @@ static void release(struct filling *filling, const struct open_inode *open)
 }
 
 ssize_t operation_fill(struct volume *volume, struct open_file *file, uint64_t node,
-                       uint64_t offset, void *buffer, size_t length)
+                       uint64_t offset, void *buffer, size_t length, fill_end *end, void *context)
 {
     struct filling filling = {.is_let_go = false};
     (void)volume;
@@ -93,6 +93,11 @@ ssize_t operation_fill(struct volume *volume, struct open_file *file, uint64_t n
         return result;
     lend(file->inode, lock_of(&filling, file->inode), node);
     result = operation_read_locked(file, &filling.inode, offset, buffer, length);
+    if (result >= 0 && (size_t)result < length && end != NULL) {
+        struct attributes now;
+        operation_fill_attributes(&filling.inode, &now);
+        end(context, &now, (size_t)result);
+    }
     release(&filling, file->inode);
     return result;
 }

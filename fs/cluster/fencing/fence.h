@@ -56,7 +56,12 @@ enum guard_message_type {
     GUARD_ABORT_MOUNT = 8,  // guard -> helper: abort FUSE connection `id`
     GUARD_RESERVATION = 9, // worker -> guard -> helper: `status` is an enum reservation_action, for
                            // `key`, against `victim_key`; back: errno as `status` of `id`
+    // worker -> helper: the kernel's size of FUSE node `key`, whose generation is `incarnation`, is
+    // to be at most `victim_key`; back: errno as `status` of `id`
+    GUARD_CORRECT_SIZE = 10,
 };
+
+enum { GUARD_SIZE_PATIENCE_MS = 2000 };
 
 enum { GUARD_NAME_BYTES = 64 };
 #define GUARD_FIRST_LUN UINT32_MAX // as `lun`: the first one alone

@@ -47,7 +47,7 @@ int guard_message_receive(int socket, struct guard_message *message)
     if (got == 0)
         return -EPIPE;
     uint32_t type = got == sizeof(wire) ? le32_get(wire.type) : 0;
-    if (type < GUARD_FENCE_RUN || type > GUARD_RESERVATION ||
+    if (type < GUARD_FENCE_RUN || type > GUARD_CORRECT_SIZE ||
         le32_get(wire.magic) != GUARD_MESSAGE_MAGIC)
         return -ERROR_MESSAGE_FIELD;
     *message = (struct guard_message){

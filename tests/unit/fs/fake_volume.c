@@ -394,9 +394,9 @@ ssize_t operation_read(struct volume *volume, struct open_file *file, uint64_t o
 }
 
 ssize_t operation_fill(struct volume *volume, struct open_file *file, uint64_t node,
-                       uint64_t offset, void *buffer, size_t length)
+                       uint64_t offset, void *buffer, size_t length, fill_end *end, void *context)
 {
-    (void)node;
+    (void)node, (void)end, (void)context;
     return operation_read(volume, file, offset, buffer, length);
 }
 

@@ -23,6 +23,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "fs/export/direct/direct_abi.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/fuse/fuse_state.h"
 #include "fs/guard/sandbox.h"
@@ -34,8 +35,8 @@
 enum { RETRY_MS = 20, WRITE_BYTES_MAX = 4096 };
 
 struct listening {
-    int channel; // /dev/fuse
-    int root;    // keeps the file system
+    int channel; // /dev/fuse, or the module's device
+    int root;    // keeps the fuseblk file system; -1: none
     int lifeline;
     uint32_t patience_ms;
     char control_path[RUN_PATH_BYTES];
@@ -166,7 +167,7 @@ static int start_process(struct listening *listening, struct sync_listener *list
     return result;
 }
 
-static int start(struct listening *listening, struct sync_listener *listener)
+static int start_with_fuseblk(struct listening *listening, struct sync_listener *listener)
 {
     listening->channel = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC);
     if (listening->channel < 0)
@@ -178,18 +179,29 @@ static int start(struct listening *listening, struct sync_listener *listener)
     return result;
 }
 
+// The module is optional.
+static int start_with_module(struct listening *listening, struct sync_listener *listener)
+{
+    CLEANUP_CLOSE int loaded = fsopen(DIRECT_SYNC_TYPE, FSOPEN_CLOEXEC);
+    if (loaded < 0)
+        return errno == ENODEV ? 0 : -errno;
+    CLEANUP_CLOSE int channel = listening->channel = open(DIRECT_SYNC_PATH, O_RDWR | O_CLOEXEC);
+    return channel < 0 ? -errno : start_process(listening, listener);
+}
+
 struct sync_listener sync_listener_start(const uint8_t volume_id[16], uint32_t patience_ms,
                                          struct log *log)
 {
     struct sync_listener listener = {};
-    struct listening listening = {.patience_ms = patience_ms};
+    struct listening listening = {.root = -1, .patience_ms = patience_ms};
     struct utsname system;
-    if (uname(&system) != 0 || strverscmp(system.release, "6.18") < 0)
-        return listener;
+    const bool has_fuseblk = uname(&system) == 0 && strverscmp(system.release, "6.18") >= 0;
     run_path(volume_id, CONTROL_SOCKET_SUFFIX, listening.control_path);
-    int result = start(&listening, &listener);
+    int result = has_fuseblk ? start_with_fuseblk(&listening, &listener)
+                             : start_with_module(&listening, &listener);
     if (result != 0)
-        log_notice(log, "sync(2) does not reach this volume: cannot mount a loop device: %s",
+        log_notice(log, "sync(2) does not reach this volume: cannot %s: %s",
+                   has_fuseblk ? "mount a loop device" : "open " DIRECT_SYNC_PATH,
                    strerror(-result));
     return listener;
 }

@@ -6,6 +6,8 @@
 //
 //   sync(2) ─► kernel ─SYNCFS─► lunfsd-sync ─"sync"─► worker: stores, commits, flushes
 //
+// On older kernels the module lunfs_direct sends that request, if it is installed.
+//
 // It waits as a request on the mount does, also for the next worker: until stall-timeout has
 // passed, or the caller is killed.
 #pragma once
@@ -20,8 +22,8 @@ struct sync_listener {
     int lifeline;  // the listener ends when all copies are closed, as they are on exec
 };
 
-// In lunfsd's first process, before a worker starts. On an older kernel there is no listener, and
-// neither if it cannot start, which is logged. `patience_ms` of 0 has no limit.
+// In lunfsd's first process, before a worker starts. An older kernel without the module has no
+// listener. Any other reason for that is logged. `patience_ms` of 0 has no limit.
 struct sync_listener sync_listener_start(const uint8_t volume_id[16], uint32_t patience_ms,
                                          struct log *log);
 // Returns when the listener has ended.

@@ -111,8 +111,8 @@ static void check_version(const struct host_facts *host, const struct volume_fac
         return;
     check_finding(CHECK_WARNING, "version %ld of the module lunfs_direct is loaded, not %d%s",
                   version, DIRECT_VERSION, version == 1 ? ": it cannot serve exports" : "");
-    check_remedy("Upgrade lunfs-dkms. Then reboot, or move this host's VMs away and run `modprobe "
-                 "-r lunfs_direct`.");
+    check_remedy("Upgrade lunfs-dkms. Then reboot, or unmount this host's volumes and run "
+                 "`modprobe -r lunfs_direct`.");
 }
 
 // Boot loaders start the newest kernel, unless they are told otherwise.

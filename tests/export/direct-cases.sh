@@ -38,6 +38,26 @@ needs_no_daemon_but_a_lease() {
     finish
 }
 
+waits_for_listener() { grep -qE 'ask_listener|fuse_sync_fs' "/proc/$1/stack"; }
+
+# The volume was mounted before the module was loaded.
+sync_reaches_the_daemon() {
+    local caller killed
+    lunfs restart "$MOUNT" > /dev/null
+    sync
+    stop_daemon
+    sync &
+    caller=$!
+    sync &
+    killed=$!
+    wait_until 20 "sync to wait for the worker" waits_for_listener "$caller"
+    wait_until 20 "the other one to wait" waits_for_listener "$killed"
+    kill -KILL "$killed"
+    not wait "$killed"
+    kill -CONT "${daemon[@]}"
+    wait "$caller"
+}
+
 clones_read_directly() {
     begin 4M
     fill 1
@@ -322,6 +342,7 @@ block_case evicts_routes_singly "beyond 2^20 routes, each new one evicts one"
 block_case reader_sees_a_copy "a read-only device follows a write through the mount"
 block_case flushes_need_no_daemon "flushes, forced writes and holes need no daemon, but the flush of a first write does"
 block_case waiting_cache_leaves_tags "reads go on while many cached writes wait for space"
+block_case sync_reaches_the_daemon "sync(2) waits for the worker, unless it is killed"
 block_case standby_reads_directly "a device in standby is read directly"
 block_case two_readers_follow_the_file "of two read-only exports, only one has routes"
 block_case sender_never_waits "io_uring goes on while the LUN's queue is full"

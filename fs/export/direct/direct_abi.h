@@ -11,7 +11,13 @@
 #define DIRECT_CONTROL_PATH "/dev/" DIRECT_NAME
 #define DIRECT_IOCTL_TYPE   0xdf
 // Raised with each release that changes the module. That of 0.3.0 states none, and is refused.
-#define DIRECT_VERSION      2
+#define DIRECT_VERSION      3
+
+// A read of this device never waits. After a sync(2) it gives the header of a FUSE_SYNCFS, and the
+// header of a reply ends that call and all earlier ones. Asking for the type loads the module.
+#define DIRECT_SYNC_NAME "lunfs-sync"
+#define DIRECT_SYNC_PATH "/dev/" DIRECT_SYNC_NAME
+#define DIRECT_SYNC_TYPE "lunfs_sync"
 
 enum {
     DIRECT_TAGS = 128,

@@ -313,8 +313,12 @@ static int __init lunfs_direct_init(void)
     if (direct_workqueue == NULL)
         return -ENOMEM;
     int result = disks_init();
-    if (result == 0 && (result = misc_register(&control)) != 0)
+    if (result == 0 && (result = sync_init()) != 0)
         disks_exit();
+    if (result == 0 && (result = misc_register(&control)) != 0) {
+        sync_exit();
+        disks_exit();
+    }
     if (result != 0)
         destroy_workqueue(direct_workqueue);
     return result;
@@ -323,6 +327,7 @@ static int __init lunfs_direct_init(void)
 static void __exit lunfs_direct_exit(void)
 {
     misc_deregister(&control);
+    sync_exit();
     destroy_workqueue(direct_workqueue);
     disks_exit();
 }

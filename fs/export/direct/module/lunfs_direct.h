@@ -218,6 +218,11 @@ bool sends_have_ended(struct disk *disk);
 // Under the session's mutex. `results` may be NULL, which drops all.
 int sends_reap(struct disk *disk, struct direct_results __user *results);
 
+// --- sync.c --------------------------------------------------------------------------------------
+
+int sync_init(void);
+void sync_exit(void);
+
 // --- requests.c ----------------------------------------------------------------------------------
 
 // Any context.

@@ -57,6 +57,7 @@ __attribute__((target("sse4.2,pclmul"))) static uint64_t three_streams(uint64_t 
                                                                        const uint8_t *p)
 {
     uint64_t second = 0, third = 0;
+#pragma GCC unroll 42 // STREAM_WORDS: the loop's own instructions would be half of all
     for (int i = 0; i < STREAM_WORDS; i++, p += 8) {
         crc = _mm_crc32_u64(crc, word_at(p));
         second = _mm_crc32_u64(second, word_at(p + STREAM_BYTES));

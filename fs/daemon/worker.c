@@ -268,6 +268,7 @@ static void volume_failed(void *context, int error)
         cluster_volume_failed(worker->cluster);
     if (worker->range_locks != NULL && !SABOTAGE(cluster_ranges_unanswered))
         dlm_service_range_fail(locks_of(worker), error);
+    restart_hold_abandon(worker->volume->restart_hold);
     if (worker->is_draining)
         return;
     worker->is_draining = true;
@@ -525,6 +526,7 @@ static int start_volume(struct worker *worker)
     gated_device_on_conflict(worker->gated, shut_out, worker);
     gated_device_on_conflict(worker->recovery, shut_out, worker);
     worker->range_locks = range_locks_dlm_new(locks_of(worker), node_id);
+    restart_hold_new(worker->volume, worker->range_locks);
     worker->scrubber = scrubber_new(worker->volume);
     worker->status.locks = locks_of(worker);
     worker->status.scrubber = worker->scrubber;
@@ -684,6 +686,9 @@ static int start(struct worker *worker)
     if (result != 0)
         return result;
     result = start_volume(worker);
+    if (result == 0 && worker->context->supervision != NULL)
+        restart_hold_adopt(worker->volume->restart_hold,
+                           &worker->context->supervision->state->state->restart);
     if (result == 0)
         result = worker_stamps_start(worker->luns.stamps, worker->range_locks);
     if (result != 0)
@@ -752,6 +757,7 @@ static void leave(struct worker *worker)
     bool is_clean = worker->volume->failure == 0;
     if (!is_clean)
         volume_abandon(worker->volume);
+    restart_hold_free(worker->volume->restart_hold);
     range_locks_dlm_free(worker->range_locks);
     worker->range_locks = NULL;
     scrubber_free(worker->scrubber);
@@ -771,6 +777,9 @@ static void leave(struct worker *worker)
         worker->exit_code = MOUNT_EXIT_FAILURE;
     else if (worker->is_live)
         log_notice(&worker->log.log, "left cleanly");
+    if (worker->volume->is_restarting)
+        worker->context->supervision->state->state->restart.has_left_cleanly =
+            is_clean && result == 0;
 }
 
 static void report_failure(struct worker *worker, int result)

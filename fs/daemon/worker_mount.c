@@ -64,7 +64,7 @@ static void add_inode(void *context, uint64_t inode, int flags)
     list->numbers[list->count++] = inode;
 }
 
-// A file without a name is freed when this worker closes it. 0: there is none.
+// Without a hold, a file that has no name is freed when this worker closes it. 0: there is none.
 static uint64_t find_deleted_file(const struct worker_mount *mount)
 {
     struct open_inodes list = {0};
@@ -98,16 +98,25 @@ static bool cluster_is_waiting(const struct worker_mount *mount)
 
 static void name_obstacle(const struct worker_mount *mount, struct text *why)
 {
-    uint64_t deleted = 0;
     if (volume_check_gate(mount->volume) == -EAGAIN || cluster_is_waiting(mount))
         text_add(
             why,
             "I/O is suspended on a node or the cluster is waiting (see lunfs nodes); try later");
     else if (freeze_is_under_way(mount->volume->freeze))
         text_add(why, "the volume is frozen; run lunfs thaw");
-    else if ((deleted = find_deleted_file(mount)) != 0)
-        text_add(why, "a deleted file (inode %llu) is still open and would return EIO; close it",
-                 (unsigned long long)deleted);
+}
+
+// These are asked last, because the hold may have waited for another node's restart.
+static void name_endangered_files(const struct worker_mount *mount, bool is_held, struct text *why)
+{
+    uint64_t deleted = is_held ? 0 : find_deleted_file(mount);
+    if (fuse_server_is_cloning(mount->server))
+        text_add(why, "a clone or a snapshot is being made; try later");
+    else if (deleted != 0)
+        text_add(
+            why,
+            "a deleted file (inode %llu) is still open, and not all nodes can keep it; close it",
+            (unsigned long long)deleted);
 }
 
 static void restart(void *argument)
@@ -116,9 +125,14 @@ static void restart(void *argument)
     struct supervisor_message refusal = {.type = SUPERVISOR_REFUSED};
     struct text why;
     text_init(&why, refusal.text, sizeof(refusal.text));
-    if (!mount->is_forced)
-        name_obstacle(mount, &why);
-    if (why.length > 0) {
+    name_obstacle(mount, &why);
+    const bool is_held =
+        why.length == 0 && restart_hold_begin(mount->volume->restart_hold, &mount->state->restart);
+    if (why.length == 0)
+        name_endangered_files(mount, is_held, &why);
+    if (why.length > 0 && !mount->is_forced) {
+        mount->state->restart = (struct restart_ticket){};
+        restart_hold_end(mount->volume->restart_hold);
         text_add(&why, ", or use --force");
         supervisor_link_send(mount->context->supervision->socket, &refusal, -1);
     } else {
@@ -202,6 +216,7 @@ int worker_mount_start(struct worker_mount *mount, struct fuse_server_config *co
         return result;
     mount->state = config->state->state;
     result = is_mounted ? fuse_server_resume(server) : 0;
+    restart_hold_end(mount->volume->restart_hold);
     if (result == 0) {
         dlm_service_watch_views(locks, note_view, mount);
         result = is_mounted ? take_mount(mount, server) : make_mount(mount, server);

@@ -86,7 +86,7 @@ struct reaper {
     uint64_t series_count, last_added_ns;
     uint64_t freed_count, step_count; // inodes; steps of large ones
     uint64_t patience_end_ns;         // of the newest waiter
-    bool is_stopping;
+    bool is_stopping, is_paused;
     uint64_t stop_ns;         // at which the work ends then
     struct final_steps final; // of all large inodes together
     struct wait_queue ended;
@@ -180,6 +180,8 @@ static void on_starved_timer(struct environment_timer *timer)
 
 static bool has_batch(const struct reaper *reaper)
 {
+    if (reaper->is_paused && !reaper->is_stopping)
+        return !TAILQ_EMPTY(&reaper->held);
     return !TAILQ_EMPTY(&reaper->held) || reaper->taken_count < reaper->due_count ||
            reaper->added_count - reaper->taken_count >= BATCH_MAX;
 }
@@ -193,7 +195,8 @@ static bool has_no_steps_left(const struct reaper *reaper)
 static bool has_no_time_left(const struct reaper *reaper)
 {
     return reaper->is_stopping &&
-           environment_boot_ns(reaper->volume->environment) >= reaper->stop_ns;
+           (reaper->is_paused ||
+            environment_boot_ns(reaper->volume->environment) >= reaper->stop_ns);
 }
 
 struct batch_slice {
@@ -263,10 +266,24 @@ static int free_locked(struct reaper *reaper, const struct lock_set *set,
     return result;
 }
 
+static void put_back(struct reaper *reaper, struct doomed *const *batch, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        cluster_lock_release(batch[i]->open_lock, LOCK_EXCLUSIVE);
+        cluster_lock_put(batch[i]->open_lock);
+        TAILQ_INSERT_HEAD(&reaper->queue, batch[i], link);
+        reaper->taken_count--;
+    }
+}
+
 // An inode that is not finished keeps LOCK_OPEN, so no other node begins with it meanwhile.
 static void reap(struct reaper *reaper, struct doomed *const *batch, size_t count)
 {
     LOCK_SET(set);
+    if (reaper->is_paused && !reaper->is_stopping && !batch[0]->is_begun) {
+        put_back(reaper, batch, count);
+        return;
+    }
     for (size_t i = 0; i < count; i++)
         lock_set_add(&set, lock_name_inode(batch[i]->number), LOCK_EXCLUSIVE);
     bool is_left = has_no_time_left(reaper) || (batch[0]->is_begun && has_no_steps_left(reaper));
@@ -528,6 +545,12 @@ void reaper_add(struct reaper *reaper, uint64_t number, uint64_t generation)
     TAILQ_INSERT_TAIL(&reaper->pending, doomed, pending_link);
     doomed->sequence = reaper->added_count++;
     schedule_added(reaper);
+}
+
+void reaper_set_paused(struct reaper *reaper, bool is_paused)
+{
+    reaper->is_paused = is_paused;
+    start_worker(reaper);
 }
 
 // --- waiting for space -----------------------------------------------------------------------

@@ -33,6 +33,10 @@ void reaper_free(struct reaper *reaper);
 // The inode, of that generation, has no links any more and stands on an orphan list.
 void reaper_add(struct reaper *reaper, uint64_t number, uint64_t generation);
 
+// While it is paused it begins to free no inode, and keeps no LOCK_OPEN of one that it has not
+// begun. If it is stopped then, those stay on the orphan list.
+void reaper_set_paused(struct reaper *reaper, bool is_paused);
+
 // `added_count` is an earlier answer of this function, and stands for the inodes added until then.
 uint64_t reaper_added_count(const struct reaper *reaper);
 // Whether some of them are still to be freed, and not known to be open on another node.

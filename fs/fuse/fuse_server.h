@@ -64,6 +64,9 @@ void fuse_server_hand_over(struct fuse_server *server);
 // resumed files that were never served it waits, in a coroutine.
 void fuse_server_free(struct fuse_server *server);
 
+// Whether a tool is between the requests of one clone, which the next worker could not continue.
+bool fuse_server_is_cloning(const struct fuse_server *server);
+
 // Number of the connection below /sys/fs/fuse/connections.
 uint32_t fuse_server_connection(const struct fuse_server *server);
 

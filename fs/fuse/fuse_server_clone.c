@@ -278,3 +278,8 @@ bool fuse_server_handle_clone(fuse_req_t fuse, fuse_ino_t node, unsigned command
     }
     return false;
 }
+
+bool fuse_server_is_cloning(const struct fuse_server *server)
+{
+    return server->clone_pair_count > 0;
+}

@@ -88,7 +88,7 @@ static void adopt(struct fuse_server *server, struct fuse_file_record *record,
                    "inode %llu: an open descriptor waits until a reader has released its lock",
                    (unsigned long long)handle->inode);
     fuse_server_note_locks(server, handle, file->has_locks);
-    handle->may_have_old_pages = !file->has_locks;
+    handle->may_have_old_pages = !file->has_locks || file->may_have_missed_writes;
     handle->old_pages_ctime_ns = record->left_ctime_ns;
     record->left_ctime_ns = 0;
     if (operation_get_attributes(server->volume, handle->inode, &now) == 0)

@@ -25,6 +25,7 @@
 #include "fs/files/live_inode.h"
 #include "fs/files/receipts.h"
 #include "fs/operations/resume.h"
+#include "fs/restart/restart_hold.h"
 
 enum {
     FUSE_STATE_VERSION = 2,
@@ -109,6 +110,7 @@ struct fuse_state {
     struct intent_log changes; // it has a version of its own
     // Less than `file_serial` if a worker that does not know `changes` has served since.
     _Atomic uint64_t changes_serial;
+    struct restart_ticket restart;
 };
 
 static inline uint64_t fuse_state_next_serial(struct fuse_state *state)

@@ -3,16 +3,31 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/queue.h>
 
-#include "base/check.h"
 #include "base/memory.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
+
+// What a call needs beside the front end's request.
+struct range_call_context {
+    TAILQ_ENTRY(range_call_context) link;
+    struct range_locks_dlm *locks;
+    struct range_lock_request *request;
+    uint64_t cookie;
+    bool is_test, is_parked;
+    bool is_cancelled, is_taken_back; // by its caller; by a pause
+    bool is_seen;                     // by the present pause
+};
+
+TAILQ_HEAD(range_calls, range_call_context);
 
 struct range_locks_dlm {
     struct range_locks locks; // first
     struct dlm_service *service;
     uint32_t self_node_id;
+    struct range_calls sent, parked;
+    bool is_paused;
 };
 
 static struct dlm_service *service_of(struct range_locks *locks)
@@ -33,13 +48,6 @@ static struct dlm_range to_dlm(const struct range_lock *lock)
     };
 }
 
-// What a call in flight needs beside the front end's request.
-struct range_call_context {
-    struct range_locks_dlm *locks;
-    struct range_lock_request *request;
-    uint64_t cookie;
-};
-
 static void fill_conflict(const struct range_locks_dlm *locks, struct range_lock_request *request,
                           const struct dlm_effect_range_result *result)
 {
@@ -56,50 +64,86 @@ static void fill_conflict(const struct range_locks_dlm *locks, struct range_lock
     };
 }
 
+static void finish(struct range_call_context *call, int result)
+{
+    struct range_lock_request *request = call->request;
+    request->implementation = NULL;
+    free(call);
+    request->done(request, result);
+}
+
+static void submit(struct range_call_context *call);
+
 static void answered(void *context, const struct dlm_effect_range_result *result)
 {
     struct range_call_context *call = context;
-    struct range_lock_request *request = call->request;
+    TAILQ_REMOVE(&call->locks->sent, call, link);
+    if (result->error == -ECANCELED && call->is_taken_back && !call->is_cancelled) {
+        submit(call);
+        return;
+    }
     if (result->error == -EAGAIN)
-        fill_conflict(call->locks, request, result);
-    request->implementation = NULL;
-    free(call);
-    request->done(request, result->error == -ECANCELED ? -EINTR : result->error);
+        fill_conflict(call->locks, call->request, result);
+    finish(call, result->error == -ECANCELED ? -EINTR : result->error);
 }
 
-static struct range_call_context *call_new(struct range_locks *locks,
-                                           struct range_lock_request *request)
+static void submit(struct range_call_context *call)
 {
-    struct range_call_context *call = calloc(1, sizeof(*call));
-    CHECK(call != NULL);
+    struct range_locks_dlm *locks = call->locks;
+    const struct range_lock_request *request = call->request;
+    const struct lock_name name = lock_name_ranges(request->lock.inode);
+    const struct dlm_range range = to_dlm(&request->lock);
+    call->is_taken_back = call->is_seen = false;
+    call->is_parked = locks->is_paused;
+    TAILQ_INSERT_TAIL(call->is_parked ? &locks->parked : &locks->sent, call, link);
+    if (call->is_parked)
+        return;
+    if (call->is_test)
+        dlm_service_range_test(locks->service, name, &range, answered, call);
+    else
+        dlm_service_range_lock(locks->service, name, &range, request->waits, &call->cookie,
+                               answered, call);
+}
+
+static void begin_call(struct range_locks *locks, struct range_lock_request *request, bool is_test)
+{
+    struct range_call_context *call = memory_new(sizeof(*call));
     call->locks = (struct range_locks_dlm *)locks;
     call->request = request;
+    call->is_test = is_test;
     request->implementation = call;
-    return call;
+    submit(call);
 }
 
 static void range_lock(struct range_locks *locks, struct range_lock_request *request)
 {
-    struct range_call_context *call = call_new(locks, request);
-    struct dlm_range range = to_dlm(&request->lock);
-    dlm_service_range_lock(service_of(locks), lock_name_ranges(request->lock.inode), &range,
-                           request->waits, &call->cookie, answered, call);
+    begin_call(locks, request, false);
 }
 
 static void range_test(struct range_locks *locks, struct range_lock_request *request)
 {
-    struct range_call_context *call = call_new(locks, request);
-    struct dlm_range range = to_dlm(&request->lock);
-    dlm_service_range_test(service_of(locks), lock_name_ranges(request->lock.inode), &range,
-                           answered, call);
+    begin_call(locks, request, true);
+}
+
+static void cancel_sent(const struct range_call_context *call)
+{
+    dlm_service_range_cancel(call->locks->service, lock_name_ranges(call->request->lock.inode),
+                             call->cookie);
 }
 
 static void range_cancel(struct range_locks *locks, struct range_lock_request *request)
 {
     struct range_call_context *call = request->implementation;
-    if (call != NULL)
-        dlm_service_range_cancel(service_of(locks), lock_name_ranges(request->lock.inode),
-                                 call->cookie);
+    (void)locks;
+    if (call == NULL)
+        return;
+    call->is_cancelled = true;
+    if (call->is_parked) {
+        TAILQ_REMOVE(&call->locks->parked, call, link);
+        finish(call, -EINTR);
+    } else if (!call->is_taken_back) {
+        cancel_sent(call);
+    }
 }
 
 static void range_unlock(struct range_locks *locks, const struct range_lock *lock)
@@ -140,10 +184,50 @@ struct range_locks *range_locks_dlm_new(struct dlm_service *service, uint32_t se
     locks->locks.operations = &operations;
     locks->service = service;
     locks->self_node_id = self_node_id;
+    TAILQ_INIT(&locks->sent);
+    TAILQ_INIT(&locks->parked);
     return &locks->locks;
 }
 
 void range_locks_dlm_free(struct range_locks *locks)
 {
     free(locks);
+}
+
+// --- a pause -------------------------------------------------------------------------------------
+
+// An answer may come before the cancel returns, and its caller may end others. So each call is
+// moved to the end before it is looked at.
+void range_locks_dlm_pause(struct range_locks *locks)
+{
+    struct range_locks_dlm *own = (struct range_locks_dlm *)locks;
+    struct range_call_context *call;
+    own->is_paused = true;
+    while ((call = TAILQ_FIRST(&own->sent)) != NULL && !call->is_seen) {
+        TAILQ_REMOVE(&own->sent, call, link);
+        TAILQ_INSERT_TAIL(&own->sent, call, link);
+        call->is_seen = true;
+        if (call->is_test || !call->request->waits || call->is_cancelled || call->is_taken_back)
+            continue;
+        call->is_taken_back = true;
+        cancel_sent(call);
+    }
+}
+
+bool range_locks_dlm_is_idle(const struct range_locks *locks)
+{
+    return TAILQ_EMPTY(&((const struct range_locks_dlm *)locks)->sent);
+}
+
+void range_locks_dlm_continue(struct range_locks *locks)
+{
+    struct range_locks_dlm *own = (struct range_locks_dlm *)locks;
+    struct range_call_context *call;
+    own->is_paused = false;
+    TAILQ_FOREACH (call, &own->sent, link)
+        call->is_seen = false;
+    while ((call = TAILQ_FIRST(&own->parked)) != NULL) {
+        TAILQ_REMOVE(&own->parked, call, link);
+        submit(call);
+    }
 }

@@ -14,6 +14,7 @@
 #include "fs/looks/look_inode.h"
 #include "fs/quota/quota.h"
 #include "fs/quota/quota_watch.h"
+#include "fs/restart/restart_hold.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -197,6 +198,8 @@ ssize_t look_serve(struct volume *volume, const struct glimpse_question *questio
         return quota_serve_ledger(volume->quota, question, answer);
     if (question->kind >= QUOTA_GLIMPSE_BEGIN && question->kind <= QUOTA_GLIMPSE_END)
         return quota_watch_serve(volume->quota, question, answer);
+    if (question->kind >= RESTART_GLIMPSE_BEGIN && question->kind <= RESTART_GLIMPSE_END)
+        return restart_hold_serve(volume->restart_hold, question);
     if (!lock_table_has(volume->locks, lock_name_inode(question->inode)) &&
         !SABOTAGE(glimpse_without_lock))
         return GLIMPSE_DECLINED;

@@ -181,6 +181,48 @@ int operation_open(struct volume *volume, uint64_t number, int flags, struct ope
     return result;
 }
 
+static int adopt_orphan(struct volume *volume, uint64_t number, uint64_t generation,
+                        struct cluster_lock *open_lock, struct open_inode **open)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    lock_set_add(&set, lock_name_inode(number), LOCK_SHARED);
+    int result = lock_set_acquire(&set, volume);
+    if (result != 0)
+        return result;
+    result = live_inode_load_orphan(&inode, volume, number, generation);
+    if (result == 0) {
+        if (inode_link_count(&inode) == 0 && open_inode_find(volume, number) == NULL) {
+            *open = open_inode_new(volume, &inode, open_lock);
+            (*open)->is_linkable = true; // the kernel knows whether it was made without a name
+            result = open_inode_publish(*open, &inode, 0, 0);
+        }
+        inode_unload(&inode);
+    }
+    lock_set_release(&set);
+    return result == 0 && *open == NULL ? -ESTALE : result;
+}
+
+int operation_open_deleted(struct volume *volume, uint64_t number, uint64_t generation,
+                           struct open_file **file)
+{
+    struct open_inode *open = NULL;
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_open(number));
+    int result = cluster_lock_acquire(lock, LOCK_SHARED, 0);
+    if (result == 0) {
+        result = adopt_orphan(volume, number, generation, lock, &open);
+        if (open == NULL)
+            cluster_lock_release(lock, LOCK_SHARED);
+    }
+    if (open == NULL)
+        cluster_lock_put(lock);
+    else if (result != 0)
+        open_inode_close(open);
+    else
+        *file = open_file_new(open, O_RDONLY);
+    return result;
+}
+
 int operation_release(struct volume *volume, struct open_file *file)
 {
     uint64_t generation;

@@ -78,3 +78,8 @@ void operation_look_ahead(struct volume *volume, enum look_ahead_use use, uint64
 // Whether a name of this file may be removed or replaced: 0, or -EBUSY, which is logged, while a
 // node serves it as the disk of a VM (rule 12). LOCK_INODE is held. Waits.
 int operation_check_removable(const struct inode *inode);
+
+// As operation_open for reading, of a file that has no name and is not open on this node. The
+// caller knows that no node has begun to free it. -ESTALE if it is no such file.
+int operation_open_deleted(struct volume *volume, uint64_t number, uint64_t generation,
+                           struct open_file **file);

@@ -14,6 +14,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation_private.h"
+#include "fs/restart/restart_hold.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -151,6 +152,21 @@ static void lose_writers_and_holders(const struct resume_inode *inode, const cha
     }
 }
 
+// The hold is asked again afterwards, when the file's lock keeps it.
+static bool open_again(struct volume *volume, const struct resume_record *record,
+                       struct open_file **file)
+{
+    int result = operation_open(volume, record->inode, O_RDONLY, file);
+    if (result != -ESTALE || !restart_hold_keeps_files(volume->restart_hold))
+        return result == 0 && (*file)->inode->generation == record->generation;
+    result = operation_open_deleted(volume, record->inode, record->generation, file);
+    if (result == 0 && !restart_hold_keeps_files(volume->restart_hold)) {
+        operation_release(volume, *file); // or its other descriptors would find it open
+        *file = NULL;
+    }
+    return *file != NULL;
+}
+
 static void reopen(struct volume *volume, struct resume_file *file)
 {
     const struct resume_record *record = file->record;
@@ -158,8 +174,7 @@ static void reopen(struct volume *volume, struct resume_file *file)
         file->why_lost = "writes that were not synced may be lost";
     if (file->why_lost != NULL)
         return;
-    if (operation_open(volume, record->inode, O_RDONLY, &file->file) != 0 ||
-        file->file->inode->generation != record->generation)
+    if (!open_again(volume, record, &file->file))
         file->why_lost = "the file was deleted, or its creation was not synced";
     else
         open_file_set_flags(file->file, record->flags);
@@ -174,14 +189,15 @@ static bool is_exclusive_writer(const struct resume_file *file)
 }
 
 static const char *judge(const struct resume_inode *inode, const struct resume_file *file,
-                         const struct holder_mark *now)
+                         const struct holder_mark *now, bool are_locks_kept)
 {
     const struct holder_mark *seen = &file->record->seen;
     if (file->why_lost != NULL)
         return file->has_locks || file->receipts != NULL ? file->why_lost : NULL;
     if (is_writable(file) && now->claim_generation != seen->claim_generation)
         return "the file has become the disk of another VM";
-    if ((!file->has_locks && !is_exclusive_writer(file)) || SABOTAGE(resume_ignores_rivals))
+    if ((!file->has_locks && !is_exclusive_writer(file)) || are_locks_kept ||
+        SABOTAGE(resume_ignores_rivals))
         return NULL;
     enum holder_kind kind =
         file->has_exclusive_lock || is_writable(file) ? HOLDER_WRITER : HOLDER_READER;
@@ -198,7 +214,7 @@ static const char *look_for_rivals(struct volume *volume, const struct resume_in
     if (operation_read_holder_mark(volume, inode->files[0].record->inode, now) != 0)
         return "the file was deleted or cannot be read";
     for (size_t i = 0; i < inode->count && why == NULL; i++)
-        why = judge(inode, &inode->files[i], now);
+        why = judge(inode, &inode->files[i], now, restart_hold_keeps_locks(volume->restart_hold));
     return why;
 }
 
@@ -223,6 +239,8 @@ static const char *regain(struct volume *volume, const struct resume_inode *inod
     for (size_t i = 0; i < inode->count && why == NULL; i++) {
         struct resume_file *file = &inode->files[i];
         file->awaits_locks = !has_locks && (file->has_locks || is_writable(file));
+        file->may_have_missed_writes =
+            holder_mark_shows_rival(inode->history, &file->record->seen, &now, HOLDER_READER);
         if (file->why_lost == NULL)
             file->record->seen = now;
         if (file->receipts == NULL || (volume->journal == NULL && file->receipts->count == 0))

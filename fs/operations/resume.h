@@ -7,6 +7,7 @@
 //   - every change acknowledged through it survived: it was committed, or write-intent records
 //     (fs/files/receipts.h) bring it back;
 //   - no other node wrote or locked it in between (holder_mark.h), and all its locks were retaken.
+//     Other writers do not count if the members have kept its locks (rule 158).
 // Otherwise the descriptor is lost and returns EIO until it is closed.
 #pragma once
 
@@ -70,9 +71,10 @@ struct resume_file {
     struct receipts *receipts; // that were attached through it, or NULL
     bool has_locks, has_exclusive_lock;
     // Results. `receipts` is attached if the file continues.
-    struct open_file *file; // NULL: lost
-    const char *why_lost;   // a constant; the caller may set it beforehand
-    bool awaits_locks;      // it may be used only once the caller has retaken the inode's locks
+    struct open_file *file;      // NULL: lost
+    const char *why_lost;        // a constant; the caller may set it beforehand
+    bool may_have_missed_writes; // of another node, although it has locks
+    bool awaits_locks; // it may be used only once the caller has retaken the inode's locks
 };
 
 // All descriptors of one inode.

@@ -126,7 +126,8 @@ static const struct cli_option restart_options[] = {
     {.name = "force",
      .help = "Restart even if open files may return EIO afterwards",
      .details = "Without it, the restart is refused while I/O is suspended on any node, the "
-                "cluster waits or the volume is frozen, or while a deleted file is open."},
+                "cluster waits, the volume is frozen or a clone is being made. Beside a daemon of "
+                "release 0.4.0, it is also refused while a deleted file is open."},
     {0},
 };
 

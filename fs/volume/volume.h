@@ -85,7 +85,8 @@ struct volume {
     struct damage *damage;
     struct journal *journal; // NULL when read-only
     struct lock_table *locks;
-    struct glimpses *glimpses; // the cluster's; NULL: there is none
+    struct glimpses *glimpses;         // the cluster's; NULL: there is none
+    struct restart_hold *restart_hold; // the worker's; may be NULL
     struct allocator *allocator;
     struct inode_table *inodes;
     struct freeze *freeze;

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "vhd/edit/found_data.h"
 #include "vhd/edit/link.h"
 #include "vhd/edit/resize.h"
 #include "vhd/image_private.h"
@@ -19,14 +20,8 @@ enum {
     GRAIN_BYTES = 4096,     // zeroes are looked for, and extents shared, in these units
 };
 
-// The last answer of vhd_file_find_data: a hole from `from` to `begin`, and then data until `end`.
-struct found_data {
-    struct vhd_file *file;
-    uint64_t from, begin, end;
-};
-
 struct copy {
-    struct found_data found;
+    struct vhd_found_data found;
     struct vhd_image *target;
     bool is_blank; // the target reads as zeroes
     uint8_t *buffer;
@@ -106,24 +101,11 @@ static int write_data(struct copy *copy, uint64_t offset, const uint8_t *bytes, 
     return result;
 }
 
-// Nothing writes to a source. A search for each part would cross a long hole, or a long run of
-// data, again and again.
-static int find_data(struct copy *copy, struct vhd_file *file, uint64_t offset)
-{
-    struct found_data *found = &copy->found;
-    if (found->file == file && offset >= found->from && offset < found->end)
-        return 0;
-    int result = vhd_file_find_data(file, offset, &found->begin, &found->end);
-    found->file = result == 0 ? file : NULL;
-    found->from = offset;
-    return result;
-}
-
 // Copies the first part of a range that `file` has at file_offset. Returns its length.
 static int64_t copy_data(struct copy *copy, struct vhd_file *file, uint64_t file_offset,
                          uint64_t offset, uint64_t length)
 {
-    int result = find_data(copy, file, file_offset);
+    int result = vhd_found_data_seek(&copy->found, file, file_offset);
     uint64_t begin = copy->found.begin, end = copy->found.end;
     if (result == 0 && begin > file_offset) {
         if (begin - file_offset < length)

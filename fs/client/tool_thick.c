@@ -1,28 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/client/tool_thick.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
+#include <sys/param.h>
 
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/client/file_walk.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/csi_folder.h"
 #include "vhd/host/file_posix.h"
 
-enum { SHARED_BYTES_MIN = 1 << 20, DEPTH_MAX = 32 };
+enum { SHARED_BYTES_MIN = 1 << 20 };
 
 struct search {
+    struct file_walk walk; // first
     struct json_object *rows;
     const char *socket;
-    dev_t device;
-    uint64_t deadline_ms;
     int error; // the first one
     struct text *why;
 };
@@ -34,6 +31,11 @@ static void note_error(struct search *search, int error, const char *path, const
     search->error = search->error != 0 ? search->error : error;
 }
 
+static void note_timeout(struct search *search)
+{
+    note_error(search, -ETIMEDOUT, "all files", "there are too many for the time");
+}
+
 // A thin image has as much space as its file is long, and no guest writes to a CD.
 static bool may_be_thick_disk(const char *name)
 {
@@ -42,84 +44,89 @@ static bool may_be_thick_disk(const char *name)
            (extension == NULL || strcasecmp(extension, ".iso") != 0);
 }
 
-// ESTALE: the file has been created or deleted in the last seconds.
-static void examine_file(struct search *search, const char *path, uint64_t inode)
+static void add_row(struct search *search, const struct walked_directory *directory,
+                    const char *name, uint64_t shared_bytes)
+{
+    TEXT(path, PATH_MAX);
+    file_walk_add_path(&path, directory, name);
+    struct json_object *row = json_append_object(search->rows);
+    json_add_text(row, "file", path.bytes);
+    json_add_number(row, "shared_bytes", shared_bytes);
+}
+
+// Returns how many of the disks are done, at least one. ESTALE: the first has been created or
+// deleted in the last seconds.
+static size_t examine_some(struct search *search, const struct walked_directory *directory,
+                           const struct walked_file *const *disks, size_t count)
 {
     CLEANUP_JSON struct json_object *arguments = json_object_new_object();
     CLEANUP_JSON struct json_object *answer = NULL;
+    struct json_object *inodes = json_add_array(arguments, "inodes");
     TEXT(reason, 512);
-    json_add_number(arguments, "inode", inode);
+    for (size_t i = 0; i < count; i++)
+        json_object_array_add(inodes, json_object_new_uint64(disks[i]->inode));
     int result = control_client_call(search->socket, "thick", arguments, &answer, &reason);
-    if (result != 0 && result != -ESTALE)
-        note_error(search, result, path, reason.bytes);
-    if (result != 0 || json_number(answer, "shared_bytes") < SHARED_BYTES_MIN)
-        return;
-    struct json_object *row = json_append_object(search->rows);
-    json_add_text(row, "file", path);
-    json_add_number(row, "shared_bytes", json_number(answer, "shared_bytes"));
+    size_t answered = json_count(answer, "shared_bytes"), done = MIN(count, answered);
+    if (done == 0 && result != -ESTALE) {
+        TEXT(path, PATH_MAX);
+        file_walk_add_path(&path, directory, disks[0]->name);
+        note_error(search, result != 0 ? result : -EPROTO, path.bytes,
+                   result != 0 ? reason.bytes : "the daemon's answer is invalid");
+    }
+    for (size_t i = 0; i < done; i++) {
+        uint64_t bytes = json_object_get_uint64(json_element(answer, "shared_bytes", i));
+        if (bytes >= SHARED_BYTES_MIN)
+            add_row(search, directory, disks[i]->name, bytes);
+    }
+    return MAX(done, 1);
+}
+
+static bool examine_files(struct file_walk *walk, const struct walked_directory *directory,
+                          const struct walked_file *files, size_t count)
+{
+    struct search *search = (struct search *)walk;
+    const struct walked_file *disks[FILE_WALK_BATCH_MAX];
+    size_t disk_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (may_be_thick_disk(files[i].name))
+            disks[disk_count++] = &files[i];
+    }
+    for (size_t done = 0; done < disk_count;) {
+        if (clock_now_ms(CLOCK_MONOTONIC) > walk->deadline_ms) {
+            note_timeout(search);
+            return false;
+        }
+        done += examine_some(search, directory, disks + done, disk_count - done);
+    }
+    return true;
 }
 
 // Snapshots and the trash are not written. The files of pods are no disks.
-static bool is_passed_over(const char *name, unsigned depth)
+static bool enters(struct walked_directory *directory)
 {
-    return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, ".snapshots") == 0 ||
-           (depth == 0 && (strcmp(name, ".lunvm") == 0 || strcmp(name, CSI_FOLDER) == 0));
+    const char *name = directory->name;
+    return strcmp(name, ".snapshots") != 0 &&
+           (directory->depth != 1 ||
+            (strcmp(name, ".lunvm") != 0 && strcmp(name, CSI_FOLDER) != 0));
 }
 
-static void examine_directory(struct search *search, int parent, const char *name, const char *path,
-                              unsigned depth);
-
-static void examine_entries(struct search *search, DIR *listing, const char *path, unsigned depth)
+static void report(struct file_walk *walk, const char *path, int error)
 {
-    const struct dirent *entry;
-    while ((errno = 0, entry = readdir(listing)) != NULL) {
-        TEXT(below, PATH_MAX);
-        text_add(&below, "%s/%s", path, entry->d_name);
-        if (clock_now_ms(CLOCK_MONOTONIC) > search->deadline_ms) {
-            note_error(search, -ETIMEDOUT, "all files", "there are too many for the time");
-            return;
-        }
-        if (entry->d_type == DT_REG && may_be_thick_disk(entry->d_name))
-            examine_file(search, below.bytes, entry->d_ino);
-        else if (entry->d_type == DT_DIR && !is_passed_over(entry->d_name, depth))
-            examine_directory(search, dirfd(listing), entry->d_name, below.bytes, depth + 1);
-    }
-    if (errno != 0)
-        note_error(search, -errno, path, strerror(errno));
-}
-
-static void examine_directory(struct search *search, int parent, const char *name, const char *path,
-                              unsigned depth)
-{
-    struct stat status;
-    if (depth > DEPTH_MAX) {
-        note_error(search, -ELOOP, path, "it is nested too deeply");
-        return;
-    }
-    int fd =
-        openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (depth > 0 ? O_NOFOLLOW : 0));
-    DIR *listing = fd >= 0 && fstat(fd, &status) == 0 ? fdopendir(fd) : NULL;
-    if (listing == NULL) {
-        if (errno != ENOENT)
-            note_error(search, -errno, path, strerror(errno));
-        if (fd >= 0)
-            close(fd);
-        return;
-    }
-    search->device = depth == 0 ? status.st_dev : search->device;
-    if (status.st_dev == search->device)
-        examine_entries(search, listing, path, depth);
-    closedir(listing);
+    note_error((struct search *)walk, error, path, strerror(-error));
 }
 
 int tool_thick_add(struct json_object *result, const char *directory, const char *socket,
                    unsigned patience_ms, struct text *why)
 {
-    struct search search = {.rows = json_add_array(result, "unguaranteed_files"),
+    struct search search = {.walk = {.deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + patience_ms,
+                                     .enters = enters,
+                                     .visit = examine_files,
+                                     .report = report},
+                            .rows = json_add_array(result, "unguaranteed_files"),
                             .socket = socket,
-                            .deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + patience_ms,
                             .why = why};
-    examine_directory(&search, AT_FDCWD, directory, directory, 0);
+    if (file_walk_run(&search.walk, directory) == -ETIMEDOUT)
+        note_timeout(&search);
     return search.error;
 }
 

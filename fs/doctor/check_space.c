@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the volume has room, and is undamaged.
 #include <errno.h>
-#include <fts.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/client/file_walk.h"
 #include "fs/client/tool_lost_data.h"
 #include "fs/client/tool_promised.h"
 #include "fs/client/tool_thick.h"
@@ -149,71 +148,93 @@ static void check_thick(const struct host_facts *host, const struct volume_facts
     }
 }
 
-// False: the daemon cannot tell, and the check is skipped.
-static bool judge_disk(const struct volume_facts *volume, const FTSENT *file, uint64_t deadline_ms,
-                       unsigned *found)
+struct fragments_search {
+    struct file_walk walk; // first
+    const char *socket;
+    unsigned found;
+};
+
+static void report_timeout(void)
 {
-    uint64_t mib = (uint64_t)file->fts_statp->st_blocks >> 11;
-    TEXT(why, 512);
+    check_finding(CHECK_SKIPPED, "not all files could be examined in %d s", SEARCH_MS / 1000);
+}
+
+// False: the daemon cannot tell, and the check is skipped.
+static bool judge_disk(struct fragments_search *search, const struct walked_directory *directory,
+                       const struct walked_file *file)
+{
+    uint64_t mib = file->allocated_bytes >> 20;
     if (mib < DISK_MIB_MIN)
         return true;
+    TEXT(why, 512);
+    TEXT(path, PATH_MAX);
     struct json_object *arguments = json_object_new_object(), *answer = NULL;
-    json_add_number(arguments, "inode", file->fts_statp->st_ino);
+    file_walk_add_path(&path, directory, file->name);
+    json_add_number(arguments, "inode", file->inode);
     int result;
+    bool is_late;
     do { // an attempt that takes too long for a reply still fills the daemon's cache
         text_init(&why, why.bytes, why.capacity);
-        result = control_client_call(json_text(volume->answers, "socket"), "fragments", arguments,
-                                     &answer, &why);
-    } while (result == -EBUSY && clock_now_ms(CLOCK_MONOTONIC) < deadline_ms);
+        result = control_client_call(search->socket, "fragments", arguments, &answer, &why);
+        is_late = clock_now_ms(CLOCK_MONOTONIC) > search->walk.deadline_ms;
+    } while (result == -EBUSY && !is_late);
     unsigned long long count = json_number(answer, "mergeable_extents");
     json_object_put(arguments);
     json_object_put(answer);
-    if (count >= FRAGMENTS_MIN && count >= mib && (*found)++ < NAMED_MAX)
+    if (count >= FRAGMENTS_MIN && count >= mib && search->found++ < NAMED_MAX)
         check_finding(CHECK_NOTE, "%s is fragmented: about %llu extents could be merged",
-                      file->fts_path, count);
-    if (result == 0 || result == -ENOENT || result == -ESTALE)
-        return true;
-    check_finding(CHECK_SKIPPED, "cannot examine %s: %s", file->fts_path, why.bytes);
-    return false;
+                      path.bytes, count);
+    if (result != 0 && result != -ENOENT && result != -ESTALE) {
+        check_finding(CHECK_SKIPPED, "cannot examine %s: %s", path.bytes, why.bytes);
+        return false;
+    }
+    if (is_late)
+        report_timeout();
+    return !is_late;
 }
 
-static void find_fragmented(const struct volume_facts *volume, FTS *walk)
+static bool judge_disks(struct file_walk *walk, const struct walked_directory *directory,
+                        const struct walked_file *files, size_t count)
 {
-    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + SEARCH_MS;
-    unsigned found = 0;
-    FTSENT *entry;
-    while ((entry = fts_read(walk)) != NULL) {
-        if (entry->fts_info == FTS_D && strcmp(entry->fts_name, ".snapshots") == 0)
-            fts_set(walk, entry, FTS_SKIP);
-        if (entry->fts_info == FTS_F && !judge_disk(volume, entry, deadline_ms, &found))
-            break;
-        if (clock_now_ms(CLOCK_MONOTONIC) > deadline_ms) {
-            check_finding(CHECK_SKIPPED, "not all files could be examined in %d s",
-                          SEARCH_MS / 1000);
-            break;
-        }
+    for (size_t i = 0; i < count; i++) {
+        if (!judge_disk((struct fragments_search *)walk, directory, &files[i]))
+            return false;
     }
-    if (found > NAMED_MAX)
-        check_finding(CHECK_NOTE, "%u more files are fragmented", found - NAMED_MAX);
-    if (found > 0)
+    return true;
+}
+
+static bool is_outside_snapshots(struct walked_directory *directory)
+{
+    return strcmp(directory->name, ".snapshots") != 0;
+}
+
+static void find_fragmented(const struct volume_facts *volume)
+{
+    struct fragments_search search = {
+        .walk = {.reads_sizes = true,
+                 .deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + SEARCH_MS,
+                 .enters = is_outside_snapshots,
+                 .visit = judge_disks},
+        .socket = json_text(volume->answers, "socket")};
+    int result = file_walk_run(&search.walk, volume->directory);
+    if (result == -ETIMEDOUT)
+        report_timeout();
+    else if (result != 0)
+        check_finding(CHECK_SKIPPED, "cannot examine all files: %s", strerror(-result));
+    if (search.found > NAMED_MAX)
+        check_finding(CHECK_NOTE, "%u more files are fragmented", search.found - NAMED_MAX);
+    if (search.found > 0)
         check_remedy("Run `lunfs defrag FILE` on the host that uses the file. It may stay in use.");
 }
 
-static void check_fragmented(const struct host_facts *host, const struct volume_facts *volume)
+static void check_fragmented(const struct host_facts *, const struct volume_facts *volume)
 {
-    char *const roots[] = {(char *)volume->directory, NULL};
-    FTS *walk;
-    (void)host;
-    if (geteuid() != 0) {
+    if (geteuid() != 0)
         check_denied();
-    } else if (!can_walk(volume)) {
+    else if (!can_walk(volume))
         check_finding(CHECK_SKIPPED, "files are not examined while the cluster is waiting");
-    } else if ((walk = fts_open(roots, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL)) == NULL) {
-        check_finding(CHECK_SKIPPED, "cannot examine the files: %s", strerror(errno));
-    } else {
-        find_fragmented(volume, walk);
-        fts_close(walk);
-    }
+    else
+        find_fragmented(volume);
 }
 
 static void check_damage(const struct host_facts *host, const struct volume_facts *volume)

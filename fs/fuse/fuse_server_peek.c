@@ -70,6 +70,15 @@ static ssize_t find_stamp(struct volume *volume, const struct attributes *file, 
     return sizeof(stamp);
 }
 
+static ssize_t find_space(const struct attributes *file, void *bytes, size_t room)
+{
+    uint64_t allocated_bytes = (uint64_t)file->stat.st_blocks * 512;
+    if (room < sizeof(allocated_bytes))
+        return -EFBIG;
+    memcpy(bytes, &allocated_bytes, sizeof(allocated_bytes));
+    return sizeof(allocated_bytes);
+}
+
 // The count of bytes in the answer, or an error.
 static ssize_t look_into(struct fuse_request *request, const struct question *question,
                          const struct attributes *file, struct peek_answer *answer, size_t room)
@@ -89,6 +98,8 @@ static ssize_t look_into(struct fuse_request *request, const struct question *qu
         return find_owner(volume, inode, answer->bytes, room);
     case PEEK_STAMP:
         return find_stamp(volume, file, answer->bytes, room);
+    case PEEK_SPACE:
+        return find_space(file, answer->bytes, room);
     default:
         return 0;
     }
@@ -114,7 +125,7 @@ static int answer_for_file(struct fuse_request *request, const struct question *
     if (question->kind < PEEK_CONTENT)
         return 0;
     ssize_t count = look_into(request, question, file, answer, room);
-    if (check_same(request->server->volume, file) != 0)
+    if (question->kind != PEEK_SPACE && check_same(request->server->volume, file) != 0)
         return -ESTALE;
     answer->length = count > 0 ? (uint32_t)count : 0;
     return count < 0 ? (int)count : 0;

@@ -27,6 +27,7 @@ enum peek_kind {
     // A uint64_t that changes when the file does, or the entries of a directory. While an export
     // owns a disk it stays the same, whatever the guest writes. Release 0.4.0 refuses this kind.
     PEEK_STAMP,
+    PEEK_SPACE, // the uint64_t count of allocated bytes. Release 0.4.0 refuses this kind too
     PEEK_KINDS,
 };
 

@@ -89,11 +89,16 @@ int space_query_thick(struct volume *volume, struct json_object *arguments,
                       struct json_object *result, const char **why)
 {
     struct unlocked_reader unlocked = reader_of(volume, thick_patience_ns);
-    uint64_t count;
-    int error =
-        space_estimate_thick_shared(&unlocked.reader, json_number(arguments, "inode"), &count);
-    if (error == 0)
-        json_add_number(result, "shared_bytes", count * BLOCK_BYTES);
+    struct json_object *answers = json_add_array(result, "shared_bytes");
+    int error = 0;
+    for (unsigned i = 0; i < json_count(arguments, "inodes") && error == 0; i++) {
+        uint64_t inode = json_object_get_uint64(json_element(arguments, "inodes", i)), count;
+        error = space_estimate_thick_shared(&unlocked.reader, inode, &count);
+        if (error == 0)
+            json_object_array_add(answers, json_object_new_uint64(count * BLOCK_BYTES));
+    }
+    if (json_length(answers) > 0) // the client asks again for the rest
+        return 0;
     if (!error_is_check(error) || error == -ERROR_BLOCK_UNREADABLE)
         return error;
     *why =

@@ -15,6 +15,7 @@ void space_query_count_freeing(struct volume *volume, uint64_t slots, struct spa
 void space_query_add_freeing(struct json_object *result, const struct space_freeing *sum);
 void space_query_take_freeing(struct json_object *result, struct space_freeing *sum);
 
-// {"inode"}: "shared_bytes", as space_estimate_thick_shared.
+// {"inodes"}: the array "shared_bytes", as space_estimate_thick_shared. It ends before the first
+// inode that fails, whose error is returned only if that is the first of all.
 int space_query_thick(struct volume *volume, struct json_object *arguments,
                       struct json_object *result, const char **why);

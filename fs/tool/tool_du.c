@@ -2,7 +2,6 @@
 // lunfs du: what files take, by whether others have the same blocks.
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -12,6 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/client/file_walk.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/clone_request.h"
@@ -22,17 +22,6 @@ static const char *explain(int error)
         return "a host cannot reach the LUN: try again when it has recovered or has been fenced";
     return error == -ENOTTY ? "another file system is mounted here"
                             : path_beneath_error_text(error);
-}
-
-static int ask(const char *file, struct lunfs_usage *usage)
-{
-    int descriptor = path_named_open(file, O_RDONLY | O_NOFOLLOW, 0);
-    int result = descriptor >= 0 ? ioctl(descriptor, LUNFS_IOC_USAGE, usage) : -1;
-    if (result != 0)
-        tool_fail(0, "%s: %s", file, explain(-errno));
-    if (descriptor >= 0)
-        close(descriptor);
-    return result;
 }
 
 static void show(const char *file, const struct lunfs_usage *usage, struct json_object *rows)
@@ -48,51 +37,78 @@ static void show(const char *file, const struct lunfs_usage *usage, struct json_
     json_add_number(row, "shared_bytes", usage->shared_bytes);
 }
 
-// All regular files below the arguments; how many could not be asked for.
-static unsigned walk(char **paths, struct json_object *rows, struct lunfs_usage *total)
+struct summing {
+    struct file_walk walk; // first
+    struct json_object *rows;
+    struct lunfs_usage total;
+    bool has_failed;
+};
+
+static void report(struct file_walk *walk, const char *path, int error)
 {
-    FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-    FTSENT *entry;
-    unsigned failed = tree == NULL;
-    while (tree != NULL && (entry = fts_read(tree)) != NULL) {
-        struct lunfs_usage usage;
-        if (entry->fts_info == FTS_NS || entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR) {
-            tool_fail(0, "%s: %s", entry->fts_path, strerror(entry->fts_errno));
-            failed++;
-        }
-        if (entry->fts_info != FTS_F)
-            continue;
-        if (ask(entry->fts_path, &usage) != 0) {
-            failed++;
-            continue;
-        }
-        show(entry->fts_path, &usage, rows);
-        total->exclusive_bytes += usage.exclusive_bytes;
-        total->shared_bytes += usage.shared_bytes;
+    ((struct summing *)walk)->has_failed = true;
+    tool_fail(0, "%s: %s", path, explain(error));
+}
+
+// Closes `file`, which may be the error of its open.
+static void add_file(struct summing *summing, const char *path, int file)
+{
+    struct lunfs_usage usage;
+    int result = file < 0 ? file : ioctl(file, LUNFS_IOC_USAGE, &usage) == 0 ? 0 : -errno;
+    if (file >= 0)
+        close(file);
+    if (result != 0) {
+        report(&summing->walk, path, result);
+        return;
     }
-    if (tree != NULL)
-        fts_close(tree);
-    return failed;
+    show(path, &usage, summing->rows);
+    summing->total.exclusive_bytes += usage.exclusive_bytes;
+    summing->total.shared_bytes += usage.shared_bytes;
+}
+
+static bool add_files(struct file_walk *walk, const struct walked_directory *directory,
+                      const struct walked_file *files, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        TEXT(path, PATH_MAX);
+        file_walk_add_path(&path, directory, files[i].name);
+        add_file((struct summing *)walk, path.bytes,
+                 path_beneath_open(directory->fd, files[i].name, O_RDONLY, 0));
+    }
+    return true;
+}
+
+static void add_operand(struct summing *summing, const char *path)
+{
+    struct stat status;
+    if (lstat(path, &status) != 0)
+        report(&summing->walk, path, -errno);
+    else if (S_ISDIR(status.st_mode))
+        file_walk_run(&summing->walk, path);
+    else if (S_ISREG(status.st_mode))
+        add_file(summing, path, path_named_open(path, O_RDONLY | O_NOFOLLOW, 0));
 }
 
 static int run_du(const struct cli_call *call)
 {
-    struct lunfs_usage total = {0, 0};
+    struct summing summing = {
+        .walk = {.crosses_mounts = true, .visit = add_files, .report = report}};
     TEXT(why, 512);
     for (int i = 0; i < call->operand_count; i++) {
         struct tool_target target;
         if (!tool_target_of_file(call->operands[i], &target, &why))
             return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     }
-    struct json_object *rows = cli_has(call, "json") ? json_object_new_array() : NULL;
+    summing.rows = cli_has(call, "json") ? json_object_new_array() : NULL;
     if (!cli_has(call, "json"))
         printf("%16s %16s\n", "exclusive bytes", "shared bytes");
-    unsigned failed = walk(call->operands, rows, &total);
+    for (int i = 0; i < call->operand_count; i++)
+        add_operand(&summing, call->operands[i]);
     if (cli_has(call, "json"))
-        tool_print_json(rows);
+        tool_print_json(summing.rows);
     else
-        show("total", &total, NULL);
-    return failed == 0 ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+        show("total", &summing.total, NULL);
+    return summing.has_failed ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
 }
 
 const struct cli_command tool_du_command = {

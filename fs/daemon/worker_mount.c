@@ -215,6 +215,7 @@ int worker_mount_start(struct worker_mount *mount, struct fuse_server_config *co
     if (result != 0)
         return result;
     mount->state = config->state->state;
+    mount->volume->shared_losses = supervision != NULL ? &mount->state->losses : NULL;
     result = is_mounted ? fuse_server_resume(server) : 0;
     restart_hold_end(mount->volume->restart_hold);
     if (result == 0) {

@@ -280,7 +280,6 @@ void inode_table_watch_losses(struct inode_table *table,
 
 void inode_table_note_loss(struct inode_table *table, uint64_t inode)
 {
-    table->volume->has_unreported_loss = true;
     if (table->lost != NULL)
         table->lost(table->lost_context, inode);
 }

@@ -633,6 +633,7 @@ void open_inode_note_loss(struct open_inode *open, int error)
     log_error(open->volume->log, error_is_check(error) ? -error : 0,
               "inode %llu: cannot commit the most recent writes: %s",
               (unsigned long long)open->number, error_text(error));
+    lost_writes_add(volume_lost_writes(open->volume), open->number, open->generation);
     inode_table_note_loss(open->table, open->number);
     open_inode_end_pending_records(open, NULL);
     open->write_error = error == -ENOSPC || error == -EDQUOT ? -EIO : error;

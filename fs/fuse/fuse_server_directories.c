@@ -60,10 +60,7 @@ static int run_sync(struct fuse_request *request)
 {
     struct volume *volume = request->server->volume;
     int result = operation_sync_volume(volume);
-    if (result != 0 || !volume->has_unreported_loss)
-        return result;
-    volume->has_unreported_loss = false;
-    return -EIO;
+    return result == 0 && lost_writes_take_any(volume_lost_writes(volume)) ? -EIO : result;
 }
 
 static const struct fuse_request_type read_type = {"readdir", run_read, fuse_reply_request_buffer,

@@ -26,6 +26,7 @@
 #include "fs/files/receipts.h"
 #include "fs/operations/resume.h"
 #include "fs/restart/restart_hold.h"
+#include "fs/volume/lost_writes.h"
 
 enum {
     FUSE_STATE_VERSION = 2,
@@ -111,6 +112,7 @@ struct fuse_state {
     // Less than `file_serial` if a worker that does not know `changes` has served since.
     _Atomic uint64_t changes_serial;
     struct restart_ticket restart;
+    struct lost_writes losses;
 };
 
 static inline uint64_t fuse_state_next_serial(struct fuse_state *state)

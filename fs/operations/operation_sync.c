@@ -109,7 +109,9 @@ int operation_sync_file(struct volume *volume, struct open_file *file, bool data
         result = sync_journal(volume, open);
     if (result == 0) {
         note_settled(open, now);
-        result = open->write_error;
+        const bool had_loss =
+            lost_writes_take_file(volume_lost_writes(volume), open->number, open->generation);
+        result = open->write_error == 0 && had_loss ? -EIO : open->write_error;
         open->write_error = 0;
     }
     return result;

@@ -15,10 +15,10 @@
 #include "base/log.h"
 #include "base/runtime/environment.h"
 #include "fs/format/format.h"
-#include "fs/volume/gate.h"
-
 #include "fs/format/journal_format.h"
 #include "fs/protocol/node_names.h"
+#include "fs/volume/gate.h"
+#include "fs/volume/lost_writes.h"
 #include "fs/volume/upcalls.h"
 
 struct allocator;
@@ -113,8 +113,8 @@ struct volume {
     struct intent_log *intent_log;   // likewise; NULL: changes do not outlive the worker
     uint64_t page_write_count;       // these have no record in the intent log
     uint64_t synced_page_write_count;
-    uint64_t last_read_tag;   // given to a file (base/block/read_cache.h)
-    bool has_unreported_loss; // acknowledged writes were discarded: for a sync of the volume
+    uint64_t last_read_tag;                        // given to a file (base/block/read_cache.h)
+    struct lost_writes own_losses, *shared_losses; // see volume_lost_writes
     struct journal_format_context journal_context;
     LIST_HEAD(, interruptible) interruptibles; // fs/locks/interruptible.h
     int failure;                               // 0, or the negative error that ended this mount
@@ -177,4 +177,10 @@ static inline int volume_check_gate(const struct volume *volume)
 static inline bool volume_may_continue(const struct volume *volume)
 {
     return volume->failure == 0 && !gate_has_ended(volume->gate);
+}
+
+// They are in the mount's state if another worker may follow.
+static inline struct lost_writes *volume_lost_writes(struct volume *volume)
+{
+    return volume->shared_losses != NULL ? volume->shared_losses : &volume->own_losses;
 }

@@ -297,9 +297,8 @@ static void append_block(struct run *run, uint8_t fill)
     acknowledge(run);
 }
 
-static void lose_an_append(void *argument)
+static void have_an_append_refused(struct run *run)
 {
-    struct run *run = argument;
     struct volume *volume = run->w->volume;
     uint64_t place = 0;
     run->file = open_by_number(run->w, run->inode);
@@ -310,7 +309,28 @@ static void lose_an_append(void *argument)
     sim_disk_set_fault(run->w->node.path,
                        &(struct sim_disk_fault){1u << BLOCK_WRITE, place, place + 1, 1, -ENODATA});
     append_block(run, 'c');
-    EXPECT(run, operation_commit_file(volume, run->file) == 0 && volume->has_unreported_loss);
+    EXPECT(run, operation_commit_file(volume, run->file) == 0 &&
+                    volume_lost_writes(volume)->is_unreported);
+}
+
+static void lose_an_append_and_reopen(void *argument)
+{
+    struct run *run = argument;
+    struct volume *volume = run->w->volume;
+    have_an_append_refused(run);
+    operation_release(volume, run->file);
+    run->file = open_by_number(run->w, run->inode);
+    EXPECT(run, operation_sync_file(volume, run->file, true) == -EIO);
+    EXPECT(run, operation_sync_file(volume, run->file, true) == 0);
+    EXPECT(run, operation_release(volume, run->file) == 0 && run->w->node.log.error_count == 1);
+    run->w->node.log.error_count = 0;
+}
+
+static void lose_an_append(void *argument)
+{
+    struct run *run = argument;
+    struct volume *volume = run->w->volume;
+    have_an_append_refused(run);
     EXPECT(run, operation_sync_file(volume, run->file, true) == -ENODATA);
     EXPECT(run, operation_sync_file(volume, run->file, true) == 0);
     memset(run->content + run->size - BLOCK_BYTES, 0, BLOCK_BYTES);
@@ -325,6 +345,9 @@ static void test_an_append_that_the_lun_refuses_fails_the_next_fsync(void **stat
 {
     struct run *run = run_new(state, 1);
     ring2_run(&run->w->world, lose_an_append, run);
+    run_free(state, run);
+    run = run_new(state, 1);
+    ring2_run(&run->w->world, lose_an_append_and_reopen, run);
     run_free(state, run);
 }
 

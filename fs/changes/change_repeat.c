@@ -176,8 +176,57 @@ static int check_inode(const struct repeating *r, struct known_inode *known, uin
     return 0;
 }
 
-// Gives the change the present numbers of its inodes. -ESTALE if one is gone; -EEXIST if another
-// node has changed one that is not a parent.
+// Another node has changed the inode, perhaps only by cloning it or adding an entry. 0 if the mode
+// and the owners can be set all the same. The other node's mtime is the later one, and stays.
+static int set_beside_rival(const struct repeating *r, const struct change_record *record,
+                            uint64_t inode, struct change_arguments *of)
+{
+    enum {
+        TIMES = SET_ATIME | SET_MTIME | SET_ATIME_NOW | SET_MTIME_NOW | SET_CTIME,
+        ACCESS = SET_MODE | SET_UID | SET_GID | SET_KILL_SUID | SET_KILL_SGID,
+    };
+    auto before = &record->trace.before;
+    struct attributes now;
+    int result = operation_get_attributes(r->volume, inode, &now);
+    if (result != 0)
+        return result;
+    const bool has_same_access = now.stat.st_mode == before->mode &&
+                                 now.stat.st_uid == before->uid && now.stat.st_gid == before->gid;
+    if ((of->flags & ~(TIMES | ACCESS)) != 0 || ((of->flags & ACCESS) != 0 && !has_same_access))
+        return -EEXIST;
+    if (now.stat.st_mtim.tv_sec != before->modified.tv_sec ||
+        now.stat.st_mtim.tv_nsec != before->modified.tv_nsec)
+        of->flags &= ~(unsigned)TIMES;
+    return 0;
+}
+
+// A file loses nothing by getting a name, or another one.
+static bool is_only_named(const struct repeating *r, const struct change_record *record,
+                          uint64_t inode)
+{
+    const struct change_arguments *of = &record->of;
+    struct attributes named;
+    if (of->kind != CHANGE_RENAME)
+        return of->kind == CHANGE_LINK;
+    for (unsigned i = 0; i < record->trace.count; i++) {
+        if (record->trace.inodes[i].number == of->parent)
+            return operation_lookup(r->volume, find(r, &record->trace.inodes[i])->now.number,
+                                    change_of_record(record).name, &named) == 0 &&
+                   named.inode == inode;
+    }
+    return false;
+}
+
+static int check_beside_rival(const struct repeating *r, const struct change_record *record,
+                              uint64_t inode, struct change_arguments *of)
+{
+    if (of->kind == CHANGE_SET_ATTRIBUTES)
+        return set_beside_rival(r, record, inode, of);
+    return is_only_named(r, record, inode) ? 0 : -EEXIST;
+}
+
+// Gives the change the present numbers of its inodes. -ESTALE if one is gone; -EEXIST if it would
+// undo what another node has done to one.
 static int translate(const struct repeating *r, const struct change_record *record,
                      struct change_arguments *of)
 {
@@ -185,10 +234,11 @@ static int translate(const struct repeating *r, const struct change_record *reco
         const uint64_t old = record->trace.inodes[i].number;
         struct known_inode *known = find(r, &record->trace.inodes[i]);
         int result = check_inode(r, known, record->trace.inodes[i].stamp);
+        if (result == 0 && known->has_rival && old != record->of.parent &&
+            old != record->of.new_parent)
+            result = check_beside_rival(r, record, known->now.number, of);
         if (result != 0)
             return result;
-        if (known->has_rival && old != record->of.parent && old != record->of.new_parent)
-            return -EEXIST;
         of->inode = old == record->of.inode ? known->now.number : of->inode;
         of->parent = old == record->of.parent ? known->now.number : of->parent;
         of->new_parent = old == record->of.new_parent ? known->now.number : of->new_parent;
@@ -258,6 +308,9 @@ static void note_loss(const struct repeating *r, const struct change_record *rec
                       const char *why)
 {
     const struct change_request change = change_of_record(record);
+    const struct changed_inode *file = &find(r, record->trace.inodes)->now;
+    lost_writes_add(volume_lost_writes(r->volume), change.of.parent == 0 ? file->number : 0,
+                    file->generation);
     if (r->done->lost_count++ < LOGGED_LOSSES_MAX)
         log_error(r->volume->log, ERROR_CHANGE_LOST,
                   "inode %llu%s%s: an acknowledged change is given up: %s",
@@ -311,6 +364,7 @@ int change_repeat_all(struct volume *volume, struct intent_log *log, struct chan
     if (flaw != NULL) {
         log_error(volume->log, ERROR_CHANGE_LOST, "the last changes may be lost: %s", flaw);
         done->lost_count++;
+        lost_writes_add(volume_lost_writes(volume), 0, 0);
         intent_log_reset(log, 0);
     }
     look_at_inodes(&r);
@@ -321,6 +375,8 @@ int change_repeat_all(struct volume *volume, struct intent_log *log, struct chan
         r.skipped_ticket = started;
     if (landing == LANDING_UNKNOWN)
         r.why_given_up = "it may have been stored, but the changes of other nodes hide that";
+    if (log->has_lost_lock)
+        r.why_given_up = "it may have been made under a file lock that this node has lost";
     if (r.inodes != NULL && volume_may_continue(volume)) {
         log->is_being_repeated = true;
         repeat_records(&r);

@@ -24,6 +24,7 @@ void intent_log_reset(struct intent_log *log, uint64_t capacity)
     log->progress.durable_ticket = 0;
     log->sealed_ticket = 0;
     log->is_being_repeated = false;
+    log->has_lost_lock = false;
 }
 
 // An empty log begins again at the start of its memory, of which most is then never touched.
@@ -36,6 +37,12 @@ static void end_durable(struct intent_log *log)
         tail = roundup(tail, log->capacity);
     log->tail = tail;
     log->head = MAX(tail, log->head);
+}
+
+bool intent_log_is_durable(struct intent_log *log, uint64_t position)
+{
+    end_durable(log);
+    return log->tail >= position;
 }
 
 static uint32_t text_bytes(const char *text)

@@ -17,7 +17,7 @@
 #include "journal/journal.h"
 
 enum {
-    INTENT_LOG_VERSION = 1, // of the layout and the meaning of all in this file
+    INTENT_LOG_VERSION = 2, // of the layout and the meaning of all in this file
     INTENT_LOG_BYTES_MIN = 2 << 20,
     INTENT_LOG_BYTES_MAX = 32 << 20,
     INTENT_LOG_SEALED_MAX = 1 << 16,
@@ -75,6 +75,10 @@ struct change_trace {
     struct changed_inode inodes[CHANGE_INODES_MAX];
     struct changed_inode created; // number 0: none
     uint64_t largest_size;        // that one of the inodes had before
+    struct {
+        uint32_t mode, uid, gid;
+        struct timespec modified;
+    } before; // of the first inode
 };
 
 struct change_record {
@@ -93,6 +97,7 @@ struct change_record {
 struct intent_log {
     uint32_t version, capacity;
     _Atomic uint32_t is_being_repeated;
+    _Atomic uint32_t has_lost_lock; // an exclusive one, under which a change may have been made
     _Atomic uint64_t tail, head;
     struct journal_progress progress; // of the journal whose tickets the records have
     // The inodes of the last commit, as far as they are sealed and fit.
@@ -108,6 +113,8 @@ void intent_log_reset(struct intent_log *log, uint64_t capacity);
 // handle of the record, or 0 if there is no space for it.
 uint64_t intent_log_add(struct intent_log *log, const struct change_request *change,
                         const struct change_trace *trace, uint64_t earlier);
+// Whether all records before `position`, an earlier `head`, are durable.
+bool intent_log_is_durable(struct intent_log *log, uint64_t position);
 // The pending write `last` and those before it get this ticket and this stamp of their inode.
 // With ticket 0 they are given up.
 void intent_log_set_pending(struct intent_log *log, uint64_t last, uint64_t ticket, uint64_t stamp);

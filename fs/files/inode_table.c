@@ -183,6 +183,12 @@ static void add_to_trace(struct change_trace *trace, const struct inode *inode, 
     unsigned i = 0;
     while (i < MIN(trace->count, CHANGE_INODES_MAX) && trace->inodes[i].number != inode->number)
         i++;
+    if (trace->count == 0) {
+        struct attributes now;
+        inode_get_attributes(inode, &now);
+        trace->before = (typeof(trace->before)){now.stat.st_mode, now.stat.st_uid, now.stat.st_gid,
+                                                now.stat.st_mtim};
+    }
     if (i < CHANGE_INODES_MAX)
         trace->inodes[i] = live_inode_identify(inode);
     trace->count = MAX(trace->count, i + 1);

@@ -224,3 +224,13 @@ void fuse_held_locks_free(struct fuse_held_locks *held)
     free_entries(&held->unused);
     free(held);
 }
+
+static bool is_shared(void *, const struct range_lock *lock)
+{
+    return !lock->is_exclusive;
+}
+
+bool fuse_held_locks_has_exclusive(struct fuse_held_locks *held, uint64_t inode)
+{
+    return !fuse_held_locks_visit(held, inode, is_shared, NULL);
+}

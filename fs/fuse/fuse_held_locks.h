@@ -29,3 +29,4 @@ void fuse_held_locks_remove_handle(struct fuse_held_locks *held, uint64_t inode,
 bool fuse_held_locks_visit(struct fuse_held_locks *held, uint64_t inode,
                            bool (*visit)(void *context, const struct range_lock *lock),
                            void *context);
+bool fuse_held_locks_has_exclusive(struct fuse_held_locks *held, uint64_t inode);

@@ -14,6 +14,7 @@
 #include "fs/volume/volume.h"
 
 static const uint64_t commit_gap_ns = 100000000;
+static const uint64_t unlock_patience_ns = 1000000000, poll_period_ns = 100000;
 
 static void end_gap(struct environment_timer *timer)
 {
@@ -43,6 +44,9 @@ static void commit_closed_files(void *argument)
         server->needs_commit = false;
         if (!server->is_stopping)
             operation_sync_closed_files(server->volume);
+        struct intent_log *log = server->volume->intent_log;
+        if (log != NULL && intent_log_is_durable(log, server->unlocked_until))
+            log->has_lost_lock = false;
     }
     server->is_committing = false;
     wait_queue_wake_all(server->volume->scheduler, &server->idle_waiters);
@@ -65,4 +69,30 @@ void fuse_server_commit_later(struct fuse_server *server)
     if (!server->is_committing)
         server->next_commit_ns = MAX(server->next_commit_ns, now_ns + commit_gap_ns / 2);
     fuse_server_commit_soon(server);
+}
+
+// A killed process comes here too, so a stalled LUN must not keep it. The changes are then not
+// repeated instead.
+void fuse_server_commit_for_others(struct fuse_server *server)
+{
+    struct volume *volume = server->volume;
+    struct intent_log *log = volume->intent_log;
+    if (log == NULL || __builtin_popcountll(volume->member_slots) < 2)
+        return;
+    const uint64_t position = log->head;
+    const uint64_t end_ns = environment_boot_ns(volume->environment) + unlock_patience_ns;
+    while (!intent_log_is_durable(log, position)) {
+        if (server->is_stopping || log->has_lost_lock ||
+            environment_boot_ns(volume->environment) >= end_ns) {
+            server->unlocked_until = MAX(server->unlocked_until, position);
+            log->has_lost_lock = true;
+            return;
+        }
+        if (!server->is_committing || !wait_queue_is_empty(&server->commit_gap)) {
+            server->next_commit_ns = 0;
+            wait_queue_wake_all(volume->scheduler, &server->commit_gap);
+            fuse_server_commit_soon(server);
+        }
+        environment_sleep(volume->environment, poll_period_ns);
+    }
 }

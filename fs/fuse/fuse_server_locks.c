@@ -306,9 +306,17 @@ static void wait_until_dropped(struct fuse_request *request)
     waiter_forget(waiter);
 }
 
+static void prepare_unlock(const struct fuse_request *request)
+{
+    if (fuse_held_locks_has_exclusive(request->server->held_locks, request->in.lock.lock.inode))
+        fuse_server_commit_for_others(request->server);
+}
+
 static int run_set_lock(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
+    if (request->in.lock.unlocks || !request->in.lock.lock.is_exclusive)
+        prepare_unlock(request);
     if (request->in.lock.unlocks) {
         fuse_held_locks_remove(request->server->held_locks, &request->in.lock.lock);
         locks->operations->unlock(locks, &request->in.lock.lock);
@@ -378,6 +386,7 @@ static int run_flush(struct fuse_request *request)
     bool is_lost = request->handle->is_lost;
     request->in.lock.lock.space = RANGE_LOCK_POSIX;
     request->in.lock.lock.end = UINT64_MAX;
+    prepare_unlock(request);
     fuse_held_locks_remove(request->server->held_locks, &request->in.lock.lock);
     locks->operations->release_owner(locks, request->in.lock.lock.inode,
                                      request->in.lock.lock.owner, RANGE_LOCK_POSIX);

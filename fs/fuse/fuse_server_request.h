@@ -303,9 +303,10 @@ struct fuse_server {
     } told_sizes[FUSE_TOLD_SIZES]; // the latest ones, by inode number
     LIST_HEAD(, size_correction) size_corrections;
     uint32_t size_correction_count;
-    bool can_epochs;    // the kernel can be told to drop names; from INIT on
-    bool is_lending;    // names and attributes
-    bool skips_recalls; // the readers stop, so the kernel could wait for an answer for ever
+    uint64_t unlocked_until; // in the intent log: a lock was released before these were durable
+    bool can_epochs;         // the kernel can be told to drop names; from INIT on
+    bool is_lending;         // names and attributes
+    bool skips_recalls;      // the readers stop, so the kernel could wait for an answer for ever
     struct borrower borrower;
     struct directory_loans directory_loans;
     _Atomic(struct fuse_recall *) recalls;  // for the recall thread
@@ -368,6 +369,9 @@ void fuse_request_gate_timer(struct environment_timer *timer);
 void fuse_request_patrol_timer(struct environment_timer *timer);
 // Core thread: lets the waiters at the gate look again.
 void fuse_request_wake_gate(struct fuse_server *server);
+// Core, before an exclusive file lock is released. Its next holder may be on another node, where a
+// change that was made under it must not appear later (rule 155). Waits for a second at most.
+void fuse_server_commit_for_others(struct fuse_server *server);
 // The kernel's sizes (fuse_server_sizes.c). Core: a reply will have these attributes. `is_taken`:
 // the kernel cannot discard them.
 void fuse_sizes_note_told(struct fuse_server *server, const struct attributes *told, bool is_taken);

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -18,8 +19,9 @@ enum { INODES_AT_ONCE = 64 };
 
 struct resumption {
     struct fuse_server *server;
-    struct fuse_file_record **records; // sorted by inode
-    size_t count, next, lost_count;
+    struct fuse_file_record **records; // by inode, those with an exclusive lock on it first
+    size_t count, locked_count, lost_count;
+    size_t next, end; // of the present pass
     unsigned running;
     struct wait_queue ended;
 };
@@ -113,7 +115,10 @@ static void resume_group(struct resumption *resumption, struct group *group)
     // So all are flagged first, in case this worker is killed, and all are lost before any wait.
     bool is_decided = volume_may_continue(server->volume);
     for (size_t i = 0; i < group->count && is_decided; i++) {
-        if (group->files[i].file == NULL)
+        const struct resume_file *file = &group->files[i];
+        if (file->has_exclusive_lock && (file->file == NULL || file->awaits_locks))
+            server->state->changes.has_lost_lock = true;
+        if (file->file == NULL)
             atomic_store(&group->records[i]->resume.has_volatile_changes, 1);
     }
     for (size_t i = 0; i < group->count && is_decided; i++) {
@@ -132,9 +137,9 @@ static void resume_group(struct resumption *resumption, struct group *group)
 static void resume_groups(void *argument)
 {
     struct resumption *resumption = argument;
-    for (size_t done = 0; resumption->next < resumption->count; done++) {
+    for (size_t done = 0; resumption->next < resumption->end; done++) {
         struct group group = {resumption->server, &resumption->records[resumption->next], NULL, 1};
-        while (resumption->next + group.count < resumption->count &&
+        while (resumption->next + group.count < resumption->end &&
                group.records[group.count]->resume.inode == group.records[0]->resume.inode)
             group.count++;
         resumption->next += group.count;
@@ -168,32 +173,58 @@ static void list_records(struct resumption *resumption)
             fuse_handle_from_record(server, record, NULL)->was_lost_before = true;
         }
     }
-    qsort(resumption->records, resumption->count, sizeof(struct fuse_file_record *), compare_inode);
+    struct fuse_file_record **records = resumption->records;
+    for (size_t i = 0; i < resumption->count; i++) {
+        struct fuse_file_record *record = records[i];
+        if (!fuse_held_locks_has_exclusive(server->held_locks, record->resume.inode))
+            continue;
+        records[i] = records[resumption->locked_count];
+        records[resumption->locked_count++] = record;
+    }
+    qsort(records, resumption->locked_count, sizeof(struct fuse_file_record *), compare_inode);
+    qsort(records + resumption->locked_count, resumption->count - resumption->locked_count,
+          sizeof(struct fuse_file_record *), compare_inode);
 }
 
+static void resume_up_to(struct resumption *resumption, size_t end)
+{
+    struct scheduler *scheduler = resumption->server->volume->scheduler;
+    const size_t count = end - resumption->next;
+    resumption->end = end;
+    for (; resumption->running < MIN(count, INODES_AT_ONCE); resumption->running++)
+        coroutine_start(scheduler, "resume files", resume_groups, resumption);
+    while (resumption->running > 0)
+        wait_queue_wait(scheduler, &resumption->ended);
+}
+
+static int repeat_changes(struct fuse_server *server)
+{
+    struct change_repetition changes;
+    int result = change_repeat_all(server->volume, &server->state->changes, &changes);
+    if (result == 0 && changes.repeated_count + changes.lost_count > 0)
+        log_notice(server->volume->log, "uncommitted changes: %u repeated, %u lost",
+                   changes.repeated_count, changes.lost_count);
+    return result;
+}
+
+// Changes are repeated under the exclusive locks that they may have been made under, or not at all.
 int fuse_server_resume(struct fuse_server *server)
 {
     struct resumption resumption = {.server = server};
     struct volume *volume = server->volume;
-    struct change_repetition changes;
     if (server->state->changes_serial < server->state->file_serial)
         intent_log_reset(&server->state->changes, 0);
-    int result = change_repeat_all(volume, &server->state->changes, &changes);
-    if (result != 0)
-        return result;
-    if (changes.repeated_count + changes.lost_count > 0)
-        log_notice(volume->log, "uncommitted changes: %u repeated, %u lost", changes.repeated_count,
-                   changes.lost_count);
     server->is_successor = true;
     server->marker_unique = fuse_state_next_serial(server->state) * 2 + 1;
     wait_queue_init(&resumption.ended);
     list_records(&resumption);
-    for (; resumption.running < INODES_AT_ONCE && resumption.running < resumption.count;
-         resumption.running++)
-        coroutine_start(volume->scheduler, "resume files", resume_groups, &resumption);
-    while (resumption.running > 0)
-        wait_queue_wait(volume->scheduler, &resumption.ended);
+    resume_up_to(&resumption, resumption.locked_count);
+    int result = repeat_changes(server);
+    if (result == 0)
+        resume_up_to(&resumption, resumption.count);
     free(resumption.records);
+    if (result != 0)
+        return result;
     result = volume_check_gate(volume);
     if (result != 0 && result != -EAGAIN)
         return result;

@@ -423,6 +423,7 @@ static void expect_outcome(void (*change)(void *), void (*in_between)(void *), u
         fail_msg("%s", host->tree);
     assert_int_equal(host->repeated.lost_count, lost_count);
     assert_int_equal(host->w->node.log.error_count, lost_count);
+    assert_int_equal(lost_writes_take_any(volume_lost_writes(host->w->volume)), lost_count > 0);
     host->w->node.log.error_count = 0;
     host_free(host);
 }
@@ -432,6 +433,37 @@ static void test_the_changes_of_another_node_stay(void **)
     expect_outcome(change_a_then_create, act_as_another_node, 2,
                    "(a 100677*(b *(c 100677 1 links, note 0 0 bytes 00000000, mtime -1)");
     expect_outcome(create_then_move, act_as_another_node, 1, "*(b *(c 100677*(d 100603*");
+}
+
+static void change_b_then_move(void *argument)
+{
+    set_mode(argument, "b", 0601);
+    move(argument, "b", "c");
+    create(argument, "d", 0603);
+}
+
+static void move_over_b(void *argument)
+{
+    move(argument, "a", "b");
+}
+
+static void grow_b(void *argument)
+{
+    struct host *host = argument;
+    set_size(host, "b", 20);
+    assert_int_equal(operation_sync_volume(host->w->volume), 0);
+}
+
+static void lose_a_lock(void *argument)
+{
+    ((struct host *)argument)->left_log->has_lost_lock = true;
+}
+
+static void test_only_what_would_undo_another_node_is_given_up(void **)
+{
+    expect_outcome(change_b_then_move, grow_b, 0, "(a *(c 100601 * 20 bytes*(d 100603*");
+    expect_outcome(move_over_b, grow_b, 1, "(a *(b * 20 bytes*");
+    expect_outcome(change_b_then_move, lose_a_lock, 3, "(a *(b 100600*");
 }
 
 static void test_a_commit_of_unknown_outcome_is_reported(void **)
@@ -514,6 +546,7 @@ static int run_unit_tests(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_changes_of_another_node_stay),
+        cmocka_unit_test(test_only_what_would_undo_another_node_is_given_up),
         cmocka_unit_test(test_a_commit_of_unknown_outcome_is_reported),
         cmocka_unit_test(test_a_record_that_cannot_be_read_is_reported),
         cmocka_unit_test(test_what_cannot_be_repeated_is_durable_first),

@@ -17,11 +17,13 @@
 
 enum { INODES_AT_ONCE = 64 };
 
+struct group;
+
 struct resumption {
     struct fuse_server *server;
-    struct fuse_file_record **records; // by inode, those with an exclusive lock on it first
-    size_t count, locked_count, lost_count;
-    size_t next, end; // of the present pass
+    struct fuse_file_record **records; // sorted by inode
+    size_t count, next, lost_count;
+    void (*visit)(struct resumption *resumption, struct group *group); // in the present pass
     unsigned running;
     struct wait_queue ended;
 };
@@ -97,28 +99,43 @@ static void adopt(struct fuse_server *server, struct fuse_file_record *record,
         fuse_handle_note_opened(server, handle, &now);
 }
 
+static struct resume_inode describe_inode(struct group *group)
+{
+    struct fuse_server *server = group->server;
+    fuse_held_locks_visit(server->held_locks, group->records[0]->resume.inode, note_lock, group);
+    return (struct resume_inode){.files = group->files,
+                                 .count = group->count,
+                                 .history = &server->state->views,
+                                 .can_await_locks = true,
+                                 .retake_locks = retake_locks,
+                                 .context = group};
+}
+
+// It changes no inode, which the repetition would take for another node's doing.
+static void regain_exclusive_locks(struct resumption *resumption, struct group *group)
+{
+    struct fuse_server *server = resumption->server;
+    if (!fuse_held_locks_has_exclusive(server->held_locks, group->records[0]->resume.inode))
+        return;
+    for (size_t i = 0; i < group->count; i++)
+        group->files[i].record = &group->records[i]->resume;
+    const struct resume_inode inode = describe_inode(group);
+    if (!operation_regain_locks(server->volume, &inode) && volume_may_continue(server->volume))
+        server->state->changes.has_lost_lock = true;
+}
+
 static void resume_group(struct resumption *resumption, struct group *group)
 {
     struct fuse_server *server = group->server;
     for (size_t i = 0; i < group->count; i++)
         describe(server, group->records[i], &group->files[i]);
-    fuse_held_locks_visit(server->held_locks, group->records[0]->resume.inode, note_lock, group);
-    operation_resume(server->volume, &(struct resume_inode){
-                                         .files = group->files,
-                                         .count = group->count,
-                                         .history = &server->state->views,
-                                         .can_await_locks = true,
-                                         .retake_locks = retake_locks,
-                                         .context = group,
-                                     });
+    const struct resume_inode inode = describe_inode(group);
+    operation_resume(server->volume, &inode);
     // The descriptors of an inode go together, and losing one erases evidence against the others.
     // So all are flagged first, in case this worker is killed, and all are lost before any wait.
     bool is_decided = volume_may_continue(server->volume);
     for (size_t i = 0; i < group->count && is_decided; i++) {
-        const struct resume_file *file = &group->files[i];
-        if (file->has_exclusive_lock && (file->file == NULL || file->awaits_locks))
-            server->state->changes.has_lost_lock = true;
-        if (file->file == NULL)
+        if (group->files[i].file == NULL)
             atomic_store(&group->records[i]->resume.has_volatile_changes, 1);
     }
     for (size_t i = 0; i < group->count && is_decided; i++) {
@@ -134,17 +151,17 @@ static void resume_group(struct resumption *resumption, struct group *group)
 
 // --- all of them ---------------------------------------------------------------------------------
 
-static void resume_groups(void *argument)
+static void visit_groups(void *argument)
 {
     struct resumption *resumption = argument;
-    for (size_t done = 0; resumption->next < resumption->end; done++) {
+    for (size_t done = 0; resumption->next < resumption->count; done++) {
         struct group group = {resumption->server, &resumption->records[resumption->next], NULL, 1};
-        while (resumption->next + group.count < resumption->end &&
+        while (resumption->next + group.count < resumption->count &&
                group.records[group.count]->resume.inode == group.records[0]->resume.inode)
             group.count++;
         resumption->next += group.count;
         group.files = memory_new(group.count * sizeof(*group.files));
-        resume_group(resumption, &group);
+        resumption->visit(resumption, &group);
         free(group.files);
         coroutine_pause_in_loop(resumption->server->volume->scheduler, done);
     }
@@ -173,41 +190,36 @@ static void list_records(struct resumption *resumption)
             fuse_handle_from_record(server, record, NULL)->was_lost_before = true;
         }
     }
-    struct fuse_file_record **records = resumption->records;
-    for (size_t i = 0; i < resumption->count; i++) {
-        struct fuse_file_record *record = records[i];
-        if (!fuse_held_locks_has_exclusive(server->held_locks, record->resume.inode))
-            continue;
-        records[i] = records[resumption->locked_count];
-        records[resumption->locked_count++] = record;
-    }
-    qsort(records, resumption->locked_count, sizeof(struct fuse_file_record *), compare_inode);
-    qsort(records + resumption->locked_count, resumption->count - resumption->locked_count,
-          sizeof(struct fuse_file_record *), compare_inode);
+    qsort(resumption->records, resumption->count, sizeof(struct fuse_file_record *), compare_inode);
 }
 
-static void resume_up_to(struct resumption *resumption, size_t end)
+static void run_pass(struct resumption *resumption,
+                     void (*visit)(struct resumption *resumption, struct group *group))
 {
     struct scheduler *scheduler = resumption->server->volume->scheduler;
-    const size_t count = end - resumption->next;
-    resumption->end = end;
-    for (; resumption->running < MIN(count, INODES_AT_ONCE); resumption->running++)
-        coroutine_start(scheduler, "resume files", resume_groups, resumption);
+    resumption->visit = visit;
+    resumption->next = 0;
+    for (; resumption->running < MIN(resumption->count, INODES_AT_ONCE); resumption->running++)
+        coroutine_start(scheduler, "resume files", visit_groups, resumption);
     while (resumption->running > 0)
         wait_queue_wait(scheduler, &resumption->ended);
 }
 
-static int repeat_changes(struct fuse_server *server)
+// Changes are repeated under the exclusive locks that they may have been made under, or not at all.
+static int repeat_changes(struct resumption *resumption)
 {
+    struct fuse_server *server = resumption->server;
+    struct intent_log *log = &server->state->changes;
     struct change_repetition changes;
-    int result = change_repeat_all(server->volume, &server->state->changes, &changes);
+    if (log->head != log->tail)
+        run_pass(resumption, regain_exclusive_locks);
+    int result = change_repeat_all(server->volume, log, &changes);
     if (result == 0 && changes.repeated_count + changes.lost_count > 0)
         log_notice(server->volume->log, "uncommitted changes: %u repeated, %u lost",
                    changes.repeated_count, changes.lost_count);
     return result;
 }
 
-// Changes are repeated under the exclusive locks that they may have been made under, or not at all.
 int fuse_server_resume(struct fuse_server *server)
 {
     struct resumption resumption = {.server = server};
@@ -218,10 +230,9 @@ int fuse_server_resume(struct fuse_server *server)
     server->marker_unique = fuse_state_next_serial(server->state) * 2 + 1;
     wait_queue_init(&resumption.ended);
     list_records(&resumption);
-    resume_up_to(&resumption, resumption.locked_count);
-    int result = repeat_changes(server);
+    int result = repeat_changes(&resumption);
     if (result == 0)
-        resume_up_to(&resumption, resumption.count);
+        run_pass(&resumption, resume_group);
     free(resumption.records);
     if (result != 0)
         return result;

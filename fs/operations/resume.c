@@ -251,6 +251,16 @@ static const char *regain(struct volume *volume, const struct resume_inode *inod
     return why;
 }
 
+// A deleted file has no mark to read, and no new opener.
+bool operation_regain_locks(struct volume *volume, const struct resume_inode *inode)
+{
+    struct holder_mark now;
+    if (operation_read_holder_mark(volume, inode->files[0].record->inode, &now) == -ESTALE)
+        return inode->retake_locks(inode->context);
+    return look_for_rivals(volume, inode, &now) == NULL && inode->retake_locks(inode->context) &&
+           look_for_rivals(volume, inode, &now) == NULL;
+}
+
 void operation_resume(struct volume *volume, const struct resume_inode *inode)
 {
     for (size_t i = 0; i < inode->count; i++)

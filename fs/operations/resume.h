@@ -88,6 +88,8 @@ struct resume_inode {
     void *context;
 };
 
+// Only retakes the locks. False if another node has one, or has been a writer in between. Waits.
+bool operation_regain_locks(struct volume *volume, const struct resume_inode *inode);
 // Decides about each file. The caller releases the locks of those that are lost. If the volume has
 // failed when this returns, the results mean nothing, and the next incarnation decides again.
 // Waits.

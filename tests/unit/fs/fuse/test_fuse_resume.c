@@ -38,6 +38,11 @@ void operation_resume(struct volume *volume, const struct resume_inode *inode)
     }
 }
 
+bool operation_regain_locks(struct volume *, const struct resume_inode *inode)
+{
+    return inode->retake_locks(inode->context);
+}
+
 // --- the kernel's side ---------------------------------------------------------------------------
 
 static void hear_worker(void)

@@ -524,6 +524,8 @@ static int take_over(struct invocation *invocation)
     if (invocation->inherited.run_lock < 0) { // only asked whether it could
         TEXT(why, 256);
         result = supervisor_check_releases(&invocation->inherited, invocation->where, &why);
+        if (result == 0)
+            fputs(SUPERVISOR_CAN_HOLD, stderr);
         return result == 0 ? MOUNT_EXIT_OK
                            : fail(MOUNT_EXIT_FAILURE, "LUNFS-%04d: %s", -result, why.bytes);
     }

@@ -459,13 +459,15 @@ static void hear_client(struct supervisor *supervisor)
     }
     if (!supervisor->was_live || supervisor->is_ending)
         text_add(&why, "the volume is being %s", supervisor->was_live ? "unmounted" : "mounted");
-    if (why.length > 0 ||
-        !supervisor_restart_is_possible(supervisor->config, supervisor->map.descriptor, &why)) {
+    bool can_hold;
+    if (why.length > 0 || !supervisor_restart_is_possible(
+                              supervisor->config, supervisor->map.descriptor, &can_hold, &why)) {
         answer_client(supervisor, why.bytes);
         return;
     }
     struct supervisor_message message = {.type = SUPERVISOR_RESTART,
-                                         .is_forced = request == SUPERVISOR_REQUEST_FORCED[0]};
+                                         .is_forced = request == SUPERVISOR_REQUEST_FORCED[0],
+                                         .can_hold = can_hold};
     supervisor->has_request = supervisor->wants_exec = true;
     if (supervisor->is_served)
         supervisor_link_send(supervisor->link, &message, -1);

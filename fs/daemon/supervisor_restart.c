@@ -95,7 +95,7 @@ static _Noreturn void run_check(const struct supervisor_config *config, int stat
 }
 
 bool supervisor_restart_is_possible(const struct supervisor_config *config, int state,
-                                    struct text *why)
+                                    bool *can_hold, struct text *why)
 {
     char said[200] = "";
     int status = -1;
@@ -107,8 +107,11 @@ bool supervisor_restart_is_possible(const struct supervisor_config *config, int 
         text_add(why, "cannot run %s: %s", config->program, strerror(errno));
         return false;
     }
-    if (TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0)
+    if (TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0) {
+        *can_hold =
+            pread(output, said, sizeof(said) - 1, 0) > 0 && strcmp(said, SUPERVISOR_CAN_HOLD) == 0;
         return true;
+    }
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM)
         snprintf(said, sizeof(said), "it did not respond within %d s", CHECK_SECONDS_MAX);
     else if (pread(output, said, sizeof(said) - 1, 0) <= 0)

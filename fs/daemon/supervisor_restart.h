@@ -9,9 +9,11 @@
 struct text;
 
 // Whether the installed binary accepts this mount's options and state; if not, `why` says so.
-// Waits for it, a few seconds at most.
+// Waits for it, a few seconds at most. `*can_hold`: it has printed SUPERVISOR_CAN_HOLD, which that
+// of release 0.4.0 does not.
+#define SUPERVISOR_CAN_HOLD "keeps locks\n"
 bool supervisor_restart_is_possible(const struct supervisor_config *config, int state,
-                                    struct text *why);
+                                    bool *can_hold, struct text *why);
 // Replaces this process. Returns -errno if that fails; nothing has changed then.
 int supervisor_restart(const struct supervisor_config *config,
                        const struct supervisor_handover *handover);

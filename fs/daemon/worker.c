@@ -831,6 +831,7 @@ static void live(void *argument)
         const struct supervision *supervision = worker->context->supervision;
         long_waits = long_waits_new(&worker->status);
         exports_restore(worker->exports, supervision != NULL ? supervision->depot_exit : -1);
+        restart_hold_end(worker->volume->restart_hold);
     }
     if (worker->status.volume != NULL)
         status_exports_restored(&worker->status);

@@ -106,7 +106,6 @@ static void name_obstacle(const struct worker_mount *mount, struct text *why)
         text_add(why, "the volume is frozen; run lunfs thaw");
 }
 
-// These are asked last, because the hold may have waited for another node's restart.
 static void name_endangered_files(const struct worker_mount *mount, bool is_held, struct text *why)
 {
     uint64_t deleted = is_held ? 0 : find_deleted_file(mount);
@@ -126,8 +125,10 @@ static void restart(void *argument)
     struct text why;
     text_init(&why, refusal.text, sizeof(refusal.text));
     name_obstacle(mount, &why);
-    const bool is_held =
-        why.length == 0 && restart_hold_begin(mount->volume->restart_hold, &mount->state->restart);
+    const bool is_held = why.length == 0 && mount->next_can_hold &&
+                         restart_hold_begin(mount->volume->restart_hold, &mount->state->restart);
+    if (why.length == 0) // the hold may have waited for another node's restart
+        name_obstacle(mount, &why);
     if (why.length == 0)
         name_endangered_files(mount, is_held, &why);
     if (why.length > 0 && !mount->is_forced) {
@@ -141,6 +142,7 @@ static void restart(void *argument)
         if (volume_check_gate(mount->volume) == 0)
             operation_sync_volume(mount->volume);
         mount->volume->is_restarting = true;
+        restart_hold_leave(mount->volume->restart_hold);
         fuse_server_hand_over(mount->server);
     }
     mount->is_checking = false;
@@ -160,6 +162,7 @@ static void hear_supervisor(void *argument, unsigned what)
         return;
     mount->is_checking = true;
     mount->is_forced = message.is_forced != 0;
+    mount->next_can_hold = message.can_hold != 0;
     coroutine_start(mount->environment->scheduler, "restart", restart, mount);
 }
 
@@ -217,7 +220,7 @@ int worker_mount_start(struct worker_mount *mount, struct fuse_server_config *co
     mount->state = config->state->state;
     mount->volume->shared_losses = supervision != NULL ? &mount->state->losses : NULL;
     result = is_mounted ? fuse_server_resume(server) : 0;
-    restart_hold_end(mount->volume->restart_hold);
+    restart_hold_note_decided(mount->volume->restart_hold);
     if (result == 0) {
         dlm_service_watch_views(locks, note_view, mount);
         result = is_mounted ? take_mount(mount, server) : make_mount(mount, server);

@@ -30,6 +30,7 @@ struct worker_mount {
     struct environment_watch *watch;
     struct environment_timer exit_timer;
     bool is_checking, is_forced; // a request for a restart
+    bool next_can_hold;          // fs/restart/restart_hold.h
 };
 
 void worker_mount_init(struct worker_mount *mount, const struct worker_context *context,

@@ -86,7 +86,7 @@ struct reaper {
     uint64_t series_count, last_added_ns;
     uint64_t freed_count, step_count; // inodes; steps of large ones
     uint64_t patience_end_ns;         // of the newest waiter
-    bool is_stopping, is_paused;
+    bool is_stopping, is_paused, leaves_all;
     uint64_t stop_ns;         // at which the work ends then
     struct final_steps final; // of all large inodes together
     struct wait_queue ended;
@@ -194,9 +194,10 @@ static bool has_no_steps_left(const struct reaper *reaper)
 
 static bool has_no_time_left(const struct reaper *reaper)
 {
-    return reaper->is_stopping &&
-           (reaper->is_paused ||
-            environment_boot_ns(reaper->volume->environment) >= reaper->stop_ns);
+    return reaper->leaves_all ||
+           (reaper->is_stopping &&
+            (reaper->is_paused ||
+             environment_boot_ns(reaper->volume->environment) >= reaper->stop_ns));
 }
 
 struct batch_slice {
@@ -551,6 +552,11 @@ void reaper_set_paused(struct reaper *reaper, bool is_paused)
 {
     reaper->is_paused = is_paused;
     start_worker(reaper);
+}
+
+void reaper_leave_all(struct reaper *reaper)
+{
+    reaper->leaves_all = true;
 }
 
 // --- waiting for space -----------------------------------------------------------------------

@@ -36,6 +36,8 @@ void reaper_add(struct reaper *reaper, uint64_t number, uint64_t generation);
 // While it is paused it begins to free no inode, and keeps no LOCK_OPEN of one that it has not
 // begun. If it is stopped then, those stay on the orphan list.
 void reaper_set_paused(struct reaper *reaper, bool is_paused);
+// From now on it frees nothing, and keeps no writer waiting: all stays on the orphan list.
+void reaper_leave_all(struct reaper *reaper);
 
 // `added_count` is an earlier answer of this function, and stands for the inodes added until then.
 uint64_t reaper_added_count(const struct reaper *reaper);

@@ -30,6 +30,7 @@ struct supervisor_message {
     uint32_t type;       // enum supervisor_message_type
     int32_t pid;         // of the sender; set by supervisor_link_send
     uint32_t is_forced;  // SUPERVISOR_RESTART
+    uint32_t can_hold;   // likewise: the next program knows fs/restart/restart_hold.h
     uint32_t is_overdue; // the incarnation ended because requests had waited for stall-timeout
     char text[240];
 };

@@ -30,6 +30,7 @@ struct restart_hold {
     struct restart_ticket own;
     uint64_t checked_view_count;
     bool is_confirmed;
+    bool is_deciding; // about the last worker's descriptors
 };
 
 static uint64_t now_ns(const struct restart_hold *hold)
@@ -41,7 +42,7 @@ static void tell_reaper(const struct restart_hold *hold)
 {
     if (hold->volume->inodes != NULL && volume_check(hold->volume) == 0)
         reaper_set_paused(inode_table_reaper(hold->volume),
-                          hold->guest_token != 0 || hold->own.token != 0);
+                          hold->guest_token != 0 || hold->is_deciding);
 }
 
 // --- for another node ----------------------------------------------------------------------------
@@ -156,11 +157,16 @@ bool restart_hold_begin(struct restart_hold *hold, struct restart_ticket *ticket
     hold->own = (struct restart_ticket){.token = environment_random_u64(volume->environment) | 1,
                                         .until_ns = now_ns(hold) + trusted_ns,
                                         .peer_count = glimpses_peer_count(volume->glimpses)};
-    tell_reaper(hold);
     if (!ask_all(hold, RESTART_GLIMPSE_BEGIN))
         restart_hold_end(hold);
     *ticket = hold->own;
     return ticket->token != 0;
+}
+
+void restart_hold_leave(struct restart_hold *hold)
+{
+    if (hold->own.token != 0 && volume_check(hold->volume) == 0)
+        reaper_leave_all(inode_table_reaper(hold->volume));
 }
 
 void restart_hold_adopt(struct restart_hold *hold, struct restart_ticket *ticket)
@@ -168,6 +174,7 @@ void restart_hold_adopt(struct restart_hold *hold, struct restart_ticket *ticket
     struct glimpses *glimpses = hold->volume->glimpses;
     hold->own = *ticket;
     *ticket = (struct restart_ticket){};
+    hold->is_deciding = hold->own.token != 0;
     tell_reaper(hold);
     hold->checked_view_count = glimpses_view_count(glimpses);
     hold->is_confirmed = hold->own.has_left_cleanly &&
@@ -178,6 +185,12 @@ void restart_hold_adopt(struct restart_hold *hold, struct restart_ticket *ticket
                                       "was interrupted or slow, or the members have changed");
 }
 
+void restart_hold_note_decided(struct restart_hold *hold)
+{
+    hold->is_deciding = hold->is_confirmed = false;
+    tell_reaper(hold);
+}
+
 // The question reaches all members, although the first answer ends the wait.
 void restart_hold_end(struct restart_hold *hold)
 {
@@ -186,8 +199,6 @@ void restart_hold_end(struct restart_hold *hold)
     if (hold->own.token == 0)
         return;
     hold->own = (struct restart_ticket){};
-    hold->is_confirmed = false;
-    tell_reaper(hold);
     glimpse_ask_all(hold->volume->glimpses, &question, &(struct glimpse_answer){});
     const struct range_lock turn = turn_of(hold); // held only if the restart is called off
     hold->ranges->operations->unlock(hold->ranges, &turn);

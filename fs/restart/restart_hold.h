@@ -38,9 +38,13 @@ void restart_hold_free(struct restart_hold *hold);
 // In the worker that leaves. It first waits for another node's restart. True if all members hold;
 // otherwise none does, and the ticket is empty.
 bool restart_hold_begin(struct restart_hold *hold, struct restart_ticket *ticket);
+// Then, before it closes its files.
+void restart_hold_leave(struct restart_hold *hold);
 // In the next worker, before it looks at orphans. It empties the ticket.
 void restart_hold_adopt(struct restart_hold *hold, struct restart_ticket *ticket);
-// Once the descriptors are decided, or the restart is called off.
+// Once its descriptors are open again, or lost.
+void restart_hold_note_decided(struct restart_hold *hold);
+// Once its exports have their locks too, or the restart is called off.
 void restart_hold_end(struct restart_hold *hold);
 
 // Whether the deleted files that the last worker had open are whole so far. Both accept NULL.

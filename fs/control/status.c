@@ -711,7 +711,7 @@ static const struct {
     {"thaw", handle_thaw, NEEDS_VOLUME},
     {"freeze-state", handle_freeze_state, NEEDS_VOLUME},
     {"remount", status_remount, NEEDS_VOLUME},
-    {"sync", status_sync, NEEDS_VOLUME},
+    {"sync", status_sync, NEEDS_NOTHING},
     {"scrub", handle_scrub, NEEDS_VOLUME},
     {"export-create", handle_export_create, NEEDS_VOLUME},
     {"export-foreign", handle_export_create, NEEDS_VOLUME},

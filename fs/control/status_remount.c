@@ -65,7 +65,9 @@ int status_sync(struct status_source *source, struct json_object *arguments,
     (void)result;
     const uint64_t since_ns = json_number(arguments, "since_ns");
     const uint64_t now_ns = environment_boot_ns(source->volume->environment);
-    if (source->synced_ns > since_ns)
+    const bool has_predecessor =
+        source->mount_state != NULL && source->mount_state->init_bytes != 0;
+    if (source->synced_ns > since_ns || (source->fuse == NULL && !has_predecessor))
         return 0;
     *why = "the volume is not synced yet";
     if (source->fuse == NULL || source->is_syncing)

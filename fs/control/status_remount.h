@@ -19,6 +19,7 @@ int status_remount(struct status_source *source, struct json_object *arguments,
                    struct json_object *result, const char **why);
 
 // 0 once a sync of the volume has ended that began after `since_ns`, a time of CLOCK_BOOTTIME; what
-// it could not store fails the next fsync. -EAGAIN: ask again with the same time. Waits.
+// it could not store fails the next fsync. Also 0 if the mount has never been served.
+// -EAGAIN: ask again with the same time. Waits.
 int status_sync(struct status_source *source, struct json_object *arguments,
                 struct json_object *result, const char **why);

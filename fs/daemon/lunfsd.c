@@ -467,7 +467,7 @@ static int run_holding_luns(struct invocation *invocation, int parent)
     }
     own->holder_pid = holder.process;
     own->holder = holder.descriptor;
-    const struct sync_listener listener =
+    struct sync_listener listener =
         sync_listener_start(own->volume_id, invocation->options.stall_timeout_ms, log);
     int exit_code = invocation->options.no_rejoin || invocation->options.no_recovery
                         ? guard_incarnation(invocation, NULL, parent, own->run_lock)

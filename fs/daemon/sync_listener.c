@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
+#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/utsname.h>
@@ -39,6 +40,7 @@ struct listening {
     int root;    // keeps the fuseblk file system; -1: none
     int lifeline;
     uint32_t patience_ms;
+    bool is_overdue; // a call has waited so long, and none has succeeded since
     char control_path[RUN_PATH_BYTES];
 };
 
@@ -54,20 +56,21 @@ static bool has_worker_synced(const struct listening *listening, uint64_t since_
 }
 
 // 0 or a positive errno.
-static int sync_for(const struct listening *listening, pid_t caller)
+static int sync_for(struct listening *listening, pid_t caller)
 {
     const uint64_t since_ns = clock_now_ns(CLOCK_BOOTTIME);
     while (!has_worker_synced(listening, since_ns)) {
         uint64_t waited_ms = (clock_now_ns(CLOCK_BOOTTIME) - since_ns) / 1000000;
-        if ((listening->patience_ms != 0 && waited_ms >= listening->patience_ms) ||
-            fuse_caller_is_dying(caller) ||
+        listening->is_overdue |= listening->patience_ms != 0 && waited_ms >= listening->patience_ms;
+        if (listening->is_overdue || fuse_caller_is_dying(caller) ||
             poll(&(struct pollfd){.fd = listening->lifeline, .events = POLLIN}, 1, RETRY_MS) > 0)
             return EIO;
     }
+    listening->is_overdue = false;
     return 0;
 }
 
-static void answer(const struct listening *listening, const struct fuse_in_header *request)
+static void answer(struct listening *listening, const struct fuse_in_header *request)
 {
     static const struct fuse_init_out terms = {.major = FUSE_KERNEL_VERSION,
                                                .minor = FUSE_KERNEL_MINOR_VERSION,
@@ -99,7 +102,7 @@ static bool confine(const struct listening *listening)
     return sandbox_enter(SANDBOX_GUARD, 0, &refused) == 0;
 }
 
-static void serve(const struct listening *listening)
+static void serve(struct listening *listening)
 {
     union {
         struct fuse_in_header header;
@@ -161,7 +164,7 @@ static int start_process(struct listening *listening, struct sync_listener *list
     int result = child < 0 ? -errno : 0;
     close(ends[0]);
     if (result == 0)
-        *listener = (struct sync_listener){child, ends[1]};
+        *listener = (struct sync_listener){child, pidfd_open(child, 0), ends[1]};
     else
         close(ends[1]);
     return result;
@@ -206,11 +209,12 @@ struct sync_listener sync_listener_start(const uint8_t volume_id[16], uint32_t p
     return listener;
 }
 
-void sync_listener_stop(const struct sync_listener *listener)
+void sync_listener_stop(struct sync_listener *listener)
 {
     if (listener->process == 0)
         return;
-    shutdown(listener->lifeline, SHUT_RDWR); // a stuck worker may still have a copy
+    if (pidfd_send_signal(listener->descriptor, SIGKILL, NULL, 0) == 0)
+        waitpid(listener->process, NULL, 0);
+    cleanup_close_descriptor(&listener->descriptor);
     close(listener->lifeline);
-    waitpid(listener->process, NULL, 0);
 }

@@ -18,8 +18,9 @@
 struct log;
 
 struct sync_listener {
-    pid_t process; // 0: none
-    int lifeline;  // the listener ends when all copies are closed, as they are on exec
+    pid_t process;  // 0: none
+    int descriptor; // a pidfd
+    int lifeline;   // the listener ends when all copies are closed, as they are on exec
 };
 
 // In lunfsd's first process, before a worker starts. An older kernel without the module has no
@@ -27,4 +28,4 @@ struct sync_listener {
 struct sync_listener sync_listener_start(const uint8_t volume_id[16], uint32_t patience_ms,
                                          struct log *log);
 // Returns when the listener has ended.
-void sync_listener_stop(const struct sync_listener *listener);
+void sync_listener_stop(struct sync_listener *listener);

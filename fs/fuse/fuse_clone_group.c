@@ -72,14 +72,30 @@ int fuse_clone_group_credit(struct fuse_clone_group *group, uint64_t to, struct 
 }
 
 // The kernel does not know that an ioctl has changed the targets.
-int fuse_clone_group_run(struct fuse_server *server, const struct fuse_clone_group *group)
+static void recall_targets(struct volume *volume, const struct clone_pair *pairs, size_t count)
 {
-    struct volume *volume = server->volume;
-    int result = operation_clone_group(volume, group->pairs, group->count);
-    for (size_t i = 0; i < group->count && volume_check(volume) == 0; i++) {
-        operation_recall(volume, group->pairs[i].to);
+    for (size_t i = 0; i < count && volume_check(volume) == 0; i++) {
+        operation_recall(volume, pairs[i].to);
         coroutine_pause_in_loop(volume->scheduler, i);
     }
+}
+
+int fuse_clone_group_run(struct fuse_server *server, const struct fuse_clone_group *group)
+{
+    int result = operation_clone_group(server->volume, group->pairs, group->count);
+    recall_targets(server->volume, group->pairs, group->count);
+    return result;
+}
+
+int fuse_clone_group_run_with_tree(struct fuse_server *server, const struct fuse_clone_group *group,
+                                   struct tree_clone_request tree)
+{
+    tree.extras = group != NULL ? group->pairs : NULL;
+    tree.extra_count = group != NULL ? group->count : 0;
+    tree.used_bytes = &server->tree_clone_bytes;
+    int result = operation_clone_tree(server->volume, &tree);
+    recall_targets(server->volume, tree.extras, tree.extra_count);
+    recall_targets(server->volume, &(struct clone_pair){.to = tree.to}, 1);
     return result;
 }
 

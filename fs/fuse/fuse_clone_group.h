@@ -4,7 +4,7 @@
 // removed meanwhile is still cloned. For the metadata thread only.
 #pragma once
 
-#include "fs/operations/clone_group.h"
+#include "fs/operations/tree/tree_clone.h"
 
 struct fuse_clone_group;
 struct fuse_server;
@@ -18,5 +18,8 @@ int fuse_clone_group_credit(struct fuse_clone_group *group, uint64_t to,
                             struct clone_credit credit);
 // Makes the clones; as operation_clone_group. Waits.
 int fuse_clone_group_run(struct fuse_server *server, const struct fuse_clone_group *group);
+// The same at the moment at which a tree is cloned; as operation_clone_tree. `group` may be NULL.
+int fuse_clone_group_run_with_tree(struct fuse_server *server, const struct fuse_clone_group *group,
+                                   struct tree_clone_request tree);
 // Closes the files. NULL is allowed. Waits.
 void fuse_clone_group_free(struct fuse_server *server, struct fuse_clone_group *group);

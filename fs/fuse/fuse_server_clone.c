@@ -5,11 +5,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <string.h>
 #include <sys/random.h>
 
 #include "base/block/block_device.h"
 #include "fs/files/open_file.h"
+#include "fs/fuse/fuse_caller.h"
 #include "fs/fuse/fuse_clone_group.h"
 #include "fs/looks/look.h"
 #include "fs/protocol/clone_request.h"
@@ -149,6 +151,31 @@ static int run_clone_group(struct fuse_request *request)
     return result;
 }
 
+// A restart cuts it short. The next worker repeats it, and answers EAGAIN if it finds remains in
+// the target or lacks the group.
+static int run_clone_tree(struct fuse_request *request)
+{
+    const struct lunfs_clone_tree *asked = request->buffer;
+    struct fuse_server *server = request->server;
+    struct fuse_handle *leader = find_source(server, asked->group);
+    struct fuse_clone_group *group = leader != NULL ? leader->led_group : NULL;
+    request->may_take_long = request->runs_once = true;
+    request->meant.progress = &request->progress;
+    if (asked->group != 0 && group == NULL)
+        return -EAGAIN;
+    if (leader != NULL)
+        leader->led_group = NULL;
+    struct tree_clone_request tree = {.from = fuse_request_inode(request),
+                                      .to = asked->target,
+                                      .is_verbatim = (asked->flags & LUNFS_CLONE_VERBATIM) != 0,
+                                      .memory_bytes_max = asked->memory_bytes_max};
+    int result = fuse_clone_group_run_with_tree(server, group, tree);
+    if (result == 0 && server->config.outlives_worker) // rule 55
+        result = operation_sync_volume(server->volume);
+    fuse_clone_group_free(server, group);
+    return result;
+}
+
 static int run_prepare(struct fuse_request *request)
 {
     request->may_take_long = true;
@@ -261,9 +288,36 @@ static void forward_map(fuse_req_t fuse, fuse_ino_t node, struct fuse_file_info 
     fuse_request_forward(request);
 }
 
+static void forward_tree(fuse_req_t fuse, fuse_ino_t node, const void *in)
+{
+    static const struct fuse_request_type type = {"clone tree", run_clone_tree, reply_done, false,
+                                                  NULL};
+    const struct fuse_ctx *who = fuse_req_ctx(fuse);
+    struct lunfs_clone_tree asked;
+    memcpy(&asked, in, sizeof(asked));
+    if (!fuse_caller_is_capable(who->pid, who->uid, CAP_SYS_ADMIN)) {
+        fuse_reply_err(fuse, EPERM);
+        return;
+    }
+    if ((asked.flags & ~(uint64_t)LUNFS_CLONE_VERBATIM) != 0) {
+        fuse_reply_err(fuse, EINVAL);
+        return;
+    }
+    struct fuse_request *request =
+        fuse_request_new_buffered(fuse, &type, node, NULL, sizeof(asked));
+    if (request == NULL)
+        return;
+    memcpy(request->buffer, &asked, sizeof(asked));
+    fuse_request_forward(request);
+}
+
 bool fuse_server_handle_clone(fuse_req_t fuse, fuse_ino_t node, unsigned command,
                               struct fuse_file_info *info, const void *in, size_t in_bytes)
 {
+    if (command == LUNFS_IOC_CLONE_TREE && in_bytes >= sizeof(struct lunfs_clone_tree)) {
+        forward_tree(fuse, node, in);
+        return true;
+    }
     if (fuse_handle_of(fuse, info) == NULL) // a directory
         return false;
     if (command == LUNFS_IOC_MAP && in_bytes >= sizeof(struct lunfs_map_page)) {

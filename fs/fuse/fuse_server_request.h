@@ -270,8 +270,9 @@ struct fuse_server {
     LIST_HEAD(, fuse_handle) handle_buckets[FUSE_HANDLE_BUCKETS]; // by fuse_handle_bucket
     uint32_t sweep_bucket;                                        // where the sweep continues
     bool sweep_saw_writer;
-    size_t clone_pair_count;  // in all groups
-    uint32_t first_free_file; // no record before this one is free
+    size_t clone_pair_count;   // in all groups
+    uint64_t tree_clone_bytes; // of memory
+    uint32_t first_free_file;  // no record before this one is free
     bool uses_receipt_table[FUSE_STATE_RECEIPT_TABLES];
     struct fuse_held_locks *held_locks;
     struct environment_timer sweep_timer; // looks for changes that have been committed

@@ -11,6 +11,8 @@
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"
 
+enum { FETCHED_AT_ONCE = 64 };
+
 static int compare(const void *a, const void *b)
 {
     const struct inode_lock *x = a, *y = b;
@@ -74,13 +76,35 @@ static struct inode_lock *find(const struct inode_locks *locks, uint64_t number)
     return bsearch(&key, locks->locks, locks->count, sizeof(*locks->locks), compare);
 }
 
-static int take(struct inode_locks *locks, struct inode_lock *lock)
+static int take(struct inode_locks *locks, struct inode_lock *lock, unsigned flags)
 {
     lock->lock = cluster_lock_get(locks->volume->locks, lock_name_inode(lock->number));
-    int result = cluster_lock_acquire(lock->lock, LOCK_EXCLUSIVE, LOCK_INTERRUPTIBLE);
+    int result = cluster_lock_acquire(lock->lock, LOCK_EXCLUSIVE, LOCK_INTERRUPTIBLE | flags);
     if (result != 0) {
         cluster_lock_put(lock->lock);
         lock->lock = NULL;
+    }
+    return result;
+}
+
+// One round trip for each lock would keep the holders of the first ones waiting for all.
+static void fetch(const struct inode_locks *locks, size_t first)
+{
+    struct lock_name names[FETCHED_AT_ONCE];
+    size_t count = at_most(locks->count - first, FETCHED_AT_ONCE);
+    for (size_t i = 0; i < count; i++)
+        names[i] = lock_name_inode(locks->locks[first + i].number);
+    cluster_lock_prefetch(locks->volume->locks, names, count, LOCK_EXCLUSIVE, 0);
+}
+
+static int take_all(struct inode_locks *locks, unsigned flags)
+{
+    int result = 0;
+    for (size_t i = 0; i < locks->count && result == 0; i++) {
+        if (locks->count > FETCHED_AT_ONCE && i % FETCHED_AT_ONCE == 0)
+            fetch(locks, i);
+        result = take(locks, &locks->locks[i], flags);
+        coroutine_pause_in_loop(locks->volume->scheduler, i);
     }
     return result;
 }
@@ -102,13 +126,54 @@ int inode_locks_acquire(struct inode_locks *locks, struct volume *volume, const 
     if (result != 0)
         return result;
     list(locks, numbers, count);
-    for (size_t i = 0; i < locks->count && result == 0; i++) {
-        result = take(locks, &locks->locks[i]);
-        coroutine_pause_in_loop(volume->scheduler, i);
-    }
+    result = take_all(locks, 0);
     if (result != 0)
         inode_locks_release(locks);
     return result;
+}
+
+// From the back, so that each moves once.
+static void merge(struct inode_locks *locks, const struct inode_locks *added)
+{
+    size_t old = locks->count, new = added->count;
+    locks->count += new;
+    locks->locks = memory_resize(locks->locks, locks->count + 1, sizeof(*locks->locks));
+    for (size_t i = locks->count; new > 0; i--) {
+        bool takes_old = old > 0 && locks->locks[old - 1].number > added->locks[new - 1].number;
+        locks->locks[i - 1] = takes_old ? locks->locks[--old] : added->locks[--new];
+    }
+}
+
+int inode_locks_add(struct inode_locks *locks, const uint64_t *numbers, size_t count,
+                    unsigned patience)
+{
+    struct inode_locks added = {.volume = locks->volume};
+    list(&added, numbers, count);
+    int result = take_all(&added, lock_patience(patience));
+    merge(locks, &added);
+    free(added.locks);
+    return result;
+}
+
+void inode_locks_keep(struct inode_locks *locks, const uint64_t *numbers, size_t count)
+{
+    struct scheduler *scheduler = locks->volume->scheduler;
+    for (size_t i = 0; i < locks->count; i++)
+        locks->locks[i].uses = 0;
+    for (size_t i = 0; i < count; i++) {
+        find(locks, numbers[i])->uses++;
+        coroutine_pause_in_loop(scheduler, i);
+    }
+    for (size_t i = 0; i < locks->count; i++) {
+        if (locks->locks[i].uses == 0)
+            let_go(&locks->locks[i]);
+        coroutine_pause_in_loop(scheduler, i);
+    }
+}
+
+size_t inode_locks_index(const struct inode_locks *locks, uint64_t number)
+{
+    return (size_t)(find(locks, number) - locks->locks);
 }
 
 unsigned inode_locks_uses(const struct inode_locks *locks, uint64_t number)
@@ -124,6 +189,12 @@ bool inode_locks_are_wanted(const struct inode_locks *locks)
             return true;
     }
     return false;
+}
+
+bool inode_locks_is_wanted(const struct inode_locks *locks, uint64_t number)
+{
+    const struct inode_lock *lock = find(locks, number);
+    return lock != NULL && lock->lock != NULL && cluster_lock_is_wanted(lock->lock);
 }
 
 void inode_locks_drop(struct inode_locks *locks, uint64_t number)

@@ -24,10 +24,20 @@ struct inode_locks {
 // named several times. 0, or an error with nothing held.
 int inode_locks_acquire(struct inode_locks *locks, struct volume *volume, const uint64_t *numbers,
                         size_t count);
+// Takes further ones, out of order, so each wait is limited by lock_patience(`patience`). 0; an
+// error, such as -EINPROGRESS, after which the caller releases all.
+int inode_locks_add(struct inode_locks *locks, const uint64_t *numbers, size_t count,
+                    unsigned patience);
+// Counts the uses again, by these numbers, which are held. All other locks are released.
+void inode_locks_keep(struct inode_locks *locks, const uint64_t *numbers, size_t count);
+// The place in `locks` of a number that was named.
+size_t inode_locks_index(const struct inode_locks *locks, uint64_t number);
 // How often the number was named and not dropped since.
 unsigned inode_locks_uses(const struct inode_locks *locks, uint64_t number);
 // Whether cluster_lock_is_wanted of one that is held.
 bool inode_locks_are_wanted(const struct inode_locks *locks);
+// The same for one of them.
+bool inode_locks_is_wanted(const struct inode_locks *locks, uint64_t number);
 // One use of the number less; with the last one its lock goes.
 void inode_locks_drop(struct inode_locks *locks, uint64_t number);
 // All that are left. Pauses if there are many.

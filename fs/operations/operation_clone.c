@@ -6,8 +6,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
@@ -258,15 +260,20 @@ struct group {
     struct volume *volume;
     const struct clone_pair *pairs;
     size_t count;
+    struct clone_chooser *chooser; // sets the two above; may be NULL
     struct inode_locks locks;
     bool is_allowed; // quotas have been asked for all of it
     bool gives_way;
-    size_t begun_count; // pairs
+    bool needs_checkpoint;
+    bool *is_begun; // for each pair; NULL: none is
 };
 
 // A copy that has given way begins again, for a new moment. So that it ends in spite of frequent
 // freezes, it does that only a few times.
 enum { ATTEMPTS_MAX = 4 };
+// How often a large group looks for files that writers are waiting for, and after how many pairs at
+// the earliest.
+enum { SEARCHES_MAX = 32, SEARCH_PAIRS_MIN = 64 };
 
 static int prepare_all(const struct group *group)
 {
@@ -280,20 +287,37 @@ static int prepare_all(const struct group *group)
     return result;
 }
 
-// Two numbers a pair, and each target once.
-static int lock_all(struct group *group)
+// Two numbers a pair.
+static uint64_t *list_numbers(const struct group *group)
 {
     uint64_t *numbers = memory_new((2 * group->count + 1) * sizeof(*numbers));
-    int result = 0;
-    for (size_t i = 0; i < group->count && result == 0; i++) {
+    for (size_t i = 0; i < group->count; i++) {
         numbers[2 * i] = group->pairs[i].from;
         numbers[2 * i + 1] = group->pairs[i].to;
+    }
+    return numbers;
+}
+
+static int lock_named(struct group *group)
+{
+    CLEANUP_FREE uint64_t *numbers = list_numbers(group);
+    int result = prepare_all(group);
+    for (size_t i = 0; i < group->count && result == 0; i++) {
         result = operation_call_pages_in(group->volume, group->pairs[i].from);
         coroutine_pause_in_loop(group->volume->scheduler, i);
     }
-    if (result == 0)
-        result = inode_locks_acquire(&group->locks, group->volume, numbers, 2 * group->count);
-    free(numbers);
+    return result != 0
+               ? result
+               : inode_locks_acquire(&group->locks, group->volume, numbers, 2 * group->count);
+}
+
+static int lock_chosen(struct group *group)
+{
+    int result = group->chooser->choose(group->chooser, &group->locks);
+    if (result == 0) {
+        group->pairs = group->chooser->pairs;
+        group->count = group->chooser->count;
+    }
     return result;
 }
 
@@ -356,13 +380,18 @@ static int ask_for_net_change(struct group *group)
     return result;
 }
 
+static bool is_other_target(const struct clone_pair *pair, const struct inode *to)
+{
+    return pair->to_generation != 0 && pair->to_generation != inode_generation(to);
+}
+
 // The locks keep writers out, so the inodes need not stay loaded: each would pin a cache block.
 static int stop_pair(struct volume *volume, const struct clone_pair *pair)
 {
     struct cloning c = {.is_loaded = false};
     int result = load(&c, volume, pair->from, pair->to);
     if (result == 0)
-        result = check_target(&c);
+        result = is_other_target(pair, &c.to) ? -ESTALE : check_target(&c);
     if (result == 0)
         result = stop_writes(&c);
     unload(&c);
@@ -378,6 +407,27 @@ static int stop_all(struct group *group)
         coroutine_pause_in_loop(group->volume->scheduler, i);
     }
     return result;
+}
+
+// Only a file that is open here can be written in spite of its lock. The others are checked when
+// their turn comes, so that the directories are not held for that.
+static int stop_chosen(struct group *group)
+{
+    CLEANUP_FREE uint64_t *numbers = list_numbers(group);
+    for (size_t i = 0; i < group->count; i++) {
+        open_inode_drain(open_inode_find(group->volume, group->pairs[i].from));
+        coroutine_pause_in_loop(group->volume->scheduler, i);
+    }
+    inode_locks_keep(&group->locks, numbers, 2 * group->count);
+    return check_pairs(group);
+}
+
+static int stop_named(struct group *group)
+{
+    int result = check_pairs(group);
+    if (result == 0)
+        result = ask_for_net_change(group);
+    return result != 0 ? result : stop_all(group);
 }
 
 static int take_times(struct transaction *t, void *context)
@@ -400,16 +450,21 @@ static int copy_times(struct cloning *c)
     return transaction_run(&t, take_times, c);
 }
 
-static int clone_pair(const struct group *group, const struct clone_pair *pair, bool *shares_map)
+static int clone_pair(const struct group *group, size_t index, bool *shares_map)
 {
+    const struct clone_pair *pair = &group->pairs[index];
     struct copy_slice slice;
     struct cloning c = {
         .is_allowed = group->is_allowed,
         .slice = group->gives_way ? copy_slice_init(&slice, group->volume, NULL) : NULL,
     };
-    int result = load(&c, group->volume, pair->from, pair->to);
+    int result = group->chooser != NULL ? stop_pair(group->volume, pair) : 0;
+    if (result == 0)
+        result = load(&c, group->volume, pair->from, pair->to);
     if (result == 0)
         result = clone_loaded(&c);
+    if (result == 0 && group->chooser != NULL)
+        result = group->chooser->describe(group->chooser, index, &c.from);
     if (result == 0 && pair->keeps_times)
         result = copy_times(&c);
     *shares_map = c.shares_map;
@@ -429,22 +484,44 @@ static int put_nodes_in_place(struct volume *volume)
 
 // Whose clone is done may be written again. A target that has shared a map may not be able to do
 // so a second time, so the group does not give way after that.
-static int clone_all(struct group *group)
+static int clone_and_release(struct group *group, size_t index)
 {
-    bool needs_checkpoint = false;
+    bool shares_map;
+    int result = clone_pair(group, index, &shares_map);
+    group->needs_checkpoint |= shares_map;
+    group->gives_way &= !shares_map;
+    group->is_begun[index] = true;
+    inode_locks_drop(&group->locks, group->pairs[index].from);
+    if (!shares_map)
+        inode_locks_drop(&group->locks, group->pairs[index].to);
+    return result;
+}
+
+static int clone_wanted(struct group *group, size_t first)
+{
     int result = 0;
-    for (size_t i = 0; i < group->count && result == 0; i++) {
-        bool shares_map;
-        result = clone_pair(group, &group->pairs[i], &shares_map);
-        needs_checkpoint |= shares_map;
-        group->gives_way &= !shares_map;
-        group->begun_count = i + 1;
-        inode_locks_drop(&group->locks, group->pairs[i].from);
-        if (!shares_map)
-            inode_locks_drop(&group->locks, group->pairs[i].to);
+    for (size_t i = first; i < group->count && result == 0; i++) {
+        if (!group->is_begun[i] && inode_locks_is_wanted(&group->locks, group->pairs[i].from))
+            result = clone_and_release(group, i);
         coroutine_pause_in_loop(group->volume->scheduler, i);
     }
-    int written = needs_checkpoint ? put_nodes_in_place(group->volume) : 0;
+    return result;
+}
+
+// Files that a writer is waiting for go first.
+static int clone_all(struct group *group)
+{
+    size_t between_searches = MAX(group->count / SEARCHES_MAX, (size_t)SEARCH_PAIRS_MIN);
+    int result = 0;
+    group->is_begun = memory_new(group->count + 1);
+    for (size_t i = 0; i < group->count && result == 0; i++) {
+        if (group->count > between_searches && i % between_searches == 0)
+            result = clone_wanted(group, i);
+        if (result == 0 && !group->is_begun[i])
+            result = clone_and_release(group, i);
+        coroutine_pause_in_loop(group->volume->scheduler, i);
+    }
+    int written = group->needs_checkpoint ? put_nodes_in_place(group->volume) : 0;
     return result != 0 ? result : written;
 }
 
@@ -461,16 +538,10 @@ static void tidy_sources(const struct group *group)
 
 static int clone_at_one_moment(struct group *group)
 {
-    int result = prepare_all(group);
-    if (result == 0)
-        result = lock_all(group);
+    int result = group->chooser != NULL ? lock_chosen(group) : lock_named(group);
     if (result != 0)
         return result;
-    result = check_pairs(group);
-    if (result == 0)
-        result = ask_for_net_change(group);
-    if (result == 0)
-        result = stop_all(group);
+    result = group->chooser != NULL ? stop_chosen(group) : stop_named(group);
     if (result == 0)
         result = clone_all(group);
     inode_locks_release(&group->locks);
@@ -479,8 +550,9 @@ static int clone_at_one_moment(struct group *group)
 }
 
 // 0, -ERESTART or an error.
-static int empty_some(struct volume *volume, uint64_t number)
+static int empty_some(struct volume *volume, const struct clone_pair *pair)
 {
+    uint64_t number = pair->to;
     struct copy_slice slice;
     struct inode inode;
     LOCK_SET(set);
@@ -489,7 +561,9 @@ static int empty_some(struct volume *volume, uint64_t number)
         return result;
     struct open_inode *open = open_inode_find(volume, number);
     open_inode_drain(open);
-    result = open_inode_is_shut_out(open, &inode) ? -EBUSY : open_inode_flush(open, &inode);
+    result = is_other_target(pair, &inode)          ? -ESTALE
+             : open_inode_is_shut_out(open, &inode) ? -EBUSY
+                                                    : open_inode_flush(open, &inode);
     inode.slice = copy_slice_init(&slice, volume, NULL);
     if (result == 0)
         result = file_blocks_remove(&inode, 0, EXTENT_FILE_BLOCKS);
@@ -503,16 +577,35 @@ static int empty_some(struct volume *volume, uint64_t number)
 // Without the sources' locks, so that their guests do not wait for it.
 static int empty_targets(const struct group *group)
 {
-    for (size_t i = 0; i < group->begun_count;) {
+    for (size_t i = 0; i < group->count;) {
         if (request_is_cut_short(group->volume->scheduler))
             return -EINTR;
-        int result = empty_some(group->volume, group->pairs[i].to);
+        int result = group->is_begun[i] ? empty_some(group->volume, &group->pairs[i]) : 0;
         if (result != 0 && result != -ERESTART)
             return result;
         i += result == 0;
         coroutine_pause(group->volume->scheduler);
     }
     return 0;
+}
+
+static int clone_group(const struct group *fresh)
+{
+    int result = transaction_check_writable(fresh->volume);
+    if (result == 0)
+        result = enable_clones(fresh->volume);
+    for (unsigned attempt = 1; result == 0; attempt++) {
+        struct group group = *fresh;
+        group.gives_way = attempt < ATTEMPTS_MAX && !SABOTAGE(long_clone_whole);
+        result = clone_at_one_moment(&group);
+        bool has_given_way = result == -ERESTART;
+        if (has_given_way && group.is_begun != NULL)
+            result = empty_targets(&group);
+        free(group.is_begun);
+        if (!has_given_way)
+            break;
+    }
+    return result;
 }
 
 int operation_clone_group(struct volume *volume, const struct clone_pair *pairs, size_t count)
@@ -522,20 +615,12 @@ int operation_clone_group(struct volume *volume, const struct clone_pair *pairs,
         environment_sleep(volume->environment, 10000000); // as between two requests
         return first != 0 ? first : operation_clone_group(volume, pairs + 1, count - 1);
     }
-    int result = transaction_check_writable(volume);
-    if (result == 0)
-        result = enable_clones(volume);
-    for (unsigned attempt = 1; result == 0; attempt++) {
-        struct group group = {.volume = volume,
-                              .pairs = pairs,
-                              .count = count,
-                              .gives_way = attempt < ATTEMPTS_MAX && !SABOTAGE(long_clone_whole)};
-        result = clone_at_one_moment(&group);
-        if (result != -ERESTART)
-            break;
-        result = empty_targets(&group);
-    }
-    return result;
+    return clone_group(&(struct group){.volume = volume, .pairs = pairs, .count = count});
+}
+
+int operation_clone_chosen(struct volume *volume, struct clone_chooser *chooser)
+{
+    return clone_group(&(struct group){.volume = volume, .chooser = chooser});
 }
 
 int operation_clone(struct volume *volume, uint64_t from, struct open_file *to)

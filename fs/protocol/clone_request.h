@@ -23,6 +23,13 @@
 //
 //   ioctl(to, LUNFS_IOC_CLONE_REPLACES, &inode_number);
 //
+// A caller with CAP_SYS_ADMIN can have a whole tree cloned, with its names and attributes as of
+// that moment too. The target directory holds only the targets of the group, if one is named.
+// EAGAIN: empty the target and ask again. ENOMEM: the tree is too large. Release 0.4.0 answers
+// ENOTTY.
+//
+//   ioctl(directory, LUNFS_IOC_CLONE_TREE, &tree);
+//
 // The first clone of a large file reads its extent map once. A program that stops a guest for the
 // clone has that done beforehand; it does nothing where maps cannot be shared:
 //
@@ -48,6 +55,17 @@ struct lunfs_clone_part {
     uint64_t source, group; // tokens
 };
 
+// Nothing is left out (fs/protocol/copying/left_out.h), hard links are kept, and the target gets
+// the attributes of the top directory.
+enum { LUNFS_CLONE_VERBATIM = 1u << 0 };
+
+struct lunfs_clone_tree {
+    uint64_t target;           // a directory's inode number
+    uint64_t group;            // a token, or 0
+    uint64_t memory_bytes_max; // that the daemon may use for all such requests together
+    uint64_t flags;
+};
+
 #define LUNFS_IOC_CLONE_SOURCE   _IOR(0xec, 1, uint64_t)
 #define LUNFS_IOC_CLONE          _IOW(0xec, 2, uint64_t)
 #define LUNFS_IOC_CLONE_PART     _IOW(0xec, 3, struct lunfs_clone_part)
@@ -56,3 +74,4 @@ struct lunfs_clone_part {
 #define LUNFS_IOC_CLONE_ADD      _IOW(0xec, 6, struct lunfs_clone_part)
 #define LUNFS_IOC_CLONE_PREPARE  _IO(0xec, 8)
 #define LUNFS_IOC_CLONE_REPLACES _IOW(0xec, 10, uint64_t)
+#define LUNFS_IOC_CLONE_TREE     _IOW(0xec, 11, struct lunfs_clone_tree)

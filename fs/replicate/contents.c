@@ -107,7 +107,7 @@ static bool check_entry_idle(void *context, const struct tool_directory *parent,
     const struct replicated *replicated = context;
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     TOOL_DIRECTORY(directory);
-    if (tool_clone_is_left_out(name) || (type != DT_DIR && type != DT_REG))
+    if (left_out_is_reserved(name) || (type != DT_DIR && type != DT_REG))
         return true;
     if (type == DT_DIR)
         return tool_tree_enter(parent, name, &directory, replicated->why) &&

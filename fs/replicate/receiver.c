@@ -65,7 +65,7 @@ static bool is_valid_path(const char *path)
         return false;
     text_copy(copy, sizeof(copy), path);
     for (char *name = strtok_r(copy, "/", &rest); name != NULL; name = strtok_r(NULL, "/", &rest)) {
-        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || tool_clone_is_left_out(name) ||
+        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || left_out_is_reserved(name) ||
             strcmp(name, REPLICATED_RECORDS) == 0)
             return false;
     }

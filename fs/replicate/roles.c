@@ -160,7 +160,7 @@ static bool is_replicated(void *why, const struct tool_directory *parent, const 
                           unsigned char type)
 {
     TOOL_DIRECTORY(directory);
-    if (tool_clone_is_left_out(name) || type == DT_BLK || type == DT_CHR)
+    if (left_out_is_reserved(name) || type == DT_BLK || type == DT_CHR)
         return false;
     return type != DT_DIR || (tool_tree_enter(parent, name, &directory, why) &&
                               tool_tree_visit(&directory, is_replicated, why, why));

@@ -95,7 +95,7 @@ static bool add_name(void *names, const struct tool_directory *directory, const 
                      unsigned char type)
 {
     (void)directory, (void)type;
-    if (!tool_clone_is_left_out(name))
+    if (!left_out_is_reserved(name))
         json_append_text(names, name);
     return true;
 }

@@ -248,7 +248,7 @@ static bool is_name(struct json_object *fields)
     size_t length = strlen(name);
     return length > 0 && length <= NAME_MAX &&
            length == (size_t)json_object_get_string_len(member) && strchr(name, '/') == NULL &&
-           strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !tool_clone_is_left_out(name);
+           strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !left_out_is_reserved(name);
 }
 
 static bool receive_entry(struct tree_receiver *receiver, struct entry *entry, int base);

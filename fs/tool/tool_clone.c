@@ -79,7 +79,7 @@ static bool clean_up_entry(void *context, const struct tool_directory *parent, c
     char partial[NAME_MAX + 1];
     TEXT(ignored, 1);
     (void)context;
-    if (type != DT_REG || !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK) ||
+    if (type != DT_REG || !left_out_is_hidden_name(name, TOOL_CLONE_LOCK) ||
         fstatat(parent->fd, name, &status, AT_SYMLINK_NOFOLLOW) != 0 || status.st_size != 0)
         return true;
     CLEANUP_CLOSE int lock = tool_lock_take(&without_waiting, parent, name, &ignored);
@@ -90,7 +90,7 @@ static bool clean_up_entry(void *context, const struct tool_directory *parent, c
     return true;
 }
 
-static bool lock_source(struct request *request, const struct tool_clone *clone)
+static bool lock_source(struct request *request, struct tool_clone *clone)
 {
     return tool_locks_share_ancestors(&request->locks, clone->source, request->why) &&
            tool_locks_share(&request->locks, clone->source, request->why) &&

@@ -68,7 +68,7 @@ static bool remove_leftover(void *context, const struct tool_directory *snapshot
 {
     TEXT(why, TOOL_TREE_WHY_BYTES);
     (void)context, (void)type;
-    if (tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) &&
+    if (left_out_is_hidden_name(name, TOOL_CLONE_PARTIAL) &&
         !tool_tree_remove(snapshots, name, true, &why))
         tool_warn("%s", why.bytes);
     return true;

@@ -14,12 +14,10 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "fs/protocol/file_identity.h"
-#include "fs/protocol/persistent_id.h"
+#include "fs/protocol/copying/left_out.h"
 #include "fs/trees/tool_path.h"
 
 #define BACKUP_MARK_NAME "trusted.lunvm.backup-job"
-#define WRITE_BITS_NAME  "user.lunfs.write_bits" // in octal
 
 enum { WRITE_BITS = S_IWUSR | S_IWGRP | S_IWOTH };
 
@@ -137,9 +135,7 @@ static int copy_xattrs(int from, int to, bool (*is_wanted)(const char *name))
     if (size < 0)
         return errno == EOPNOTSUPP ? 0 : -1;
     for (const char *name = names; name < names + size; name += strlen(name) + 1) {
-        if (is_wanted(name) && strcmp(name, WRITE_BITS_NAME) != 0 &&
-            strcmp(name, FILE_IDENTITY_MARK_NAME) != 0 && !persistent_id_is_attribute(name) &&
-            copy_xattr(from, to, name) != 0)
+        if (is_wanted(name) && !left_out_is_attribute(name) && copy_xattr(from, to, name) != 0)
             return -1;
     }
     return 0;
@@ -201,7 +197,7 @@ int tool_attributes_protect(int file)
     int length = snprintf(bits, sizeof(bits), "%o", mode & WRITE_BITS);
     if ((mode & S_IWUSR) == 0 && fchmod(file, mode | S_IWUSR) != 0) // to set the attribute
         return -1;
-    if (fsetxattr(file, WRITE_BITS_NAME, bits, (size_t)length, 0) != 0)
+    if (fsetxattr(file, LEFT_OUT_WRITE_BITS, bits, (size_t)length, 0) != 0)
         return -1;
     return fchmod(file, mode & ~(mode_t)WRITE_BITS);
 }
@@ -209,7 +205,7 @@ int tool_attributes_protect(int file)
 int tool_attributes_noted_write_bits(int file)
 {
     char bits[8] = {0};
-    if (fgetxattr(file, WRITE_BITS_NAME, bits, sizeof(bits) - 1) <= 0)
+    if (fgetxattr(file, LEFT_OUT_WRITE_BITS, bits, sizeof(bits) - 1) <= 0)
         return -1;
     return (int)(strtoul(bits, NULL, 8) & WRITE_BITS);
 }

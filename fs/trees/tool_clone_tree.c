@@ -21,7 +21,7 @@
 #include "fs/protocol/csi_folder.h"
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_path.h"
-#include "vhd/host/name.h"
+#include "fs/trees/tool_tree_stamp.h"
 
 // Beside a verbatim clone while it is filled: a link to the copy of each file that has several
 // names, under its source's inode number. The group keeps the sources open, so none is reused.
@@ -36,29 +36,11 @@ struct tool_clone_name tool_clone_hidden_name(const char *name, const char *suff
     return hidden;
 }
 
-bool tool_clone_is_hidden_name(const char *name, const char *suffix)
-{
-    size_t length = strlen(name), suffix_length = strlen(suffix);
-    return name[0] == '.' && length > suffix_length + 1 &&
-           strcmp(name + length - suffix_length, suffix) == 0;
-}
-
-bool tool_clone_is_left_out(const char *name)
-{
-    return strcmp(name, TOOL_SNAPSHOTS) == 0 || strcmp(name, TOOL_CLONE_MEMBERS) == 0 ||
-           strcmp(name, CSI_FOLDER) == 0 || tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) ||
-           tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK);
-}
-
 bool tool_clone_is_of_storage_move(const struct tool_directory *directory, const char *name)
 {
-    char disk[NAME_MAX + 1];
-    if (!tool_clone_is_hidden_name(name, ".clone-1") &&
-        !tool_clone_is_hidden_name(name, ".clone-2"))
-        return false;
-    text_copy(disk, strlen(name) - strlen(".clone-1"), name + 1);
-    return vhd_format_of_name(disk) != VHD_FORMAT_AUTO ||
-           faccessat(directory->fd, "vm.json", F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+    return left_out_is_of_storage_move(name, true) &&
+           left_out_is_of_storage_move(
+               name, faccessat(directory->fd, LEFT_OUT_VM_RECORD, F_OK, AT_SYMLINK_NOFOLLOW) == 0);
 }
 
 bool tool_clone_check_free(const struct tool_directory *parent, const char *name, struct text *why)
@@ -86,6 +68,10 @@ const char *tool_clone_error_text(void)
         return "both must be on one lunfs mount; copy it instead";
     case E2BIG:
         return "too many files for one clone";
+    case EAGAIN:
+        return "the tree could not be locked, or the daemon was restarted; try again";
+    case ENOMEM:
+        return "the clones under way on this node would need more than a quarter of its memory";
     case ENFILE:
         return "too many files are being cloned on this node; try again later";
     case EINVAL:
@@ -95,19 +81,24 @@ const char *tool_clone_error_text(void)
     }
 }
 
-// Forgets a failure with this errno in a tenant's tree, which nobody can keep still.
-static bool excuse(const struct tool_clone *clone, int error)
+static void forget_failure(const struct tool_clone *clone)
 {
-    if (!clone->is_verbatim || errno != error)
-        return false;
     text_init(clone->why, clone->why->bytes, clone->why->capacity);
+}
+
+// A directory that is removed during the survey needs none.
+static bool excuse_removal(const struct tool_clone *clone)
+{
+    if (errno != ENOENT && errno != ESTALE)
+        return false;
+    forget_failure(clone);
     return true;
 }
 
 // --- survey --------------------------------------------------------------------------------------
 
 struct survey {
-    const struct tool_clone *clone;
+    struct tool_clone *clone;
     struct tool_locks *locks;
     size_t file_count;
 };
@@ -116,16 +107,18 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
                          unsigned char type)
 {
     struct survey *survey = context;
-    const struct tool_clone *clone = survey->clone;
+    struct tool_clone *clone = survey->clone;
     TOOL_DIRECTORY(directory);
-    if (!clone->is_verbatim && tool_clone_is_left_out(name)) {
-        if (type != DT_DIR && !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK) &&
+    if (!clone->is_verbatim && left_out_is_reserved(name)) {
+        if (type != DT_DIR && !left_out_is_hidden_name(name, TOOL_CLONE_LOCK) &&
             strcmp(name, TOOL_CLONE_MEMBERS) != 0)
             tool_tree_warn(parent, name, "skipped, because its name is reserved");
         else if (strcmp(name, CSI_FOLDER) == 0)
             tool_tree_warn(parent, name, "skipped, because it holds the claims of Kubernetes");
         return true;
     }
+    if (type == DT_LNK && !clone->is_verbatim && annex_is_link(parent->fd, name))
+        clone->has_annex_links = true;
     errno = E2BIG; // of both limits
     if (type == DT_REG && ++survey->file_count > LUNFS_CLONE_FILES_MAX)
         return tool_tree_refuse(clone->why, clone->source, NULL,
@@ -138,14 +131,14 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
     return (tool_tree_enter(parent, name, &directory, clone->why) &&
             (clone->is_verbatim || tool_locks_share(survey->locks, &directory, clone->why)) &&
             tool_tree_visit(&directory, survey_entry, survey, clone->why)) ||
-           excuse(clone, ENOENT) || excuse(clone, ESTALE);
+           excuse_removal(clone);
 }
 
-bool tool_clone_survey(const struct tool_clone *clone, struct tool_locks *locks)
+bool tool_clone_survey(struct tool_clone *clone, struct tool_locks *locks)
 {
     struct survey survey = {clone, locks, 0};
     if (clone->only != NULL)
-        return !tool_clone_is_left_out(clone->only) ||
+        return !left_out_is_reserved(clone->only) ||
                tool_tree_refuse(clone->why, clone->source, clone->only, "the name is reserved");
     return tool_tree_visit(clone->source, survey_entry, &survey, clone->why);
 }
@@ -215,13 +208,8 @@ static bool fail(const struct level *level, const struct tool_clone_entry *entry
     return tool_tree_fail(level->clone->why, entry->directory, entry->name, what);
 }
 
-// A file that is removed while the tree is read is not part of the clone.
-static bool fail_unless_gone(const struct level *level, const struct tool_clone_entry *entry)
-{
-    return (errno == ENOENT && level->clone->only == NULL) || fail(level, entry, "cannot open it");
-}
-
-bool tool_clone_copy_attributes(struct tool_clone *clone, const struct tool_clone_entry *entry)
+// Everything but the times of a regular file, which the daemon sets.
+static bool copy_attributes(struct tool_clone *clone, const struct tool_clone_entry *entry)
 {
     bool is_copied = tool_attributes_copy(entry->from, &entry->status, entry->to) == 0 &&
                      (S_ISREG(entry->status.st_mode) ||
@@ -233,7 +221,7 @@ bool tool_clone_copy_attributes(struct tool_clone *clone, const struct tool_clon
 static bool finish(const struct level *level, const struct tool_clone_entry *entry)
 {
     struct tool_clone *clone = level->clone;
-    return (clone->finish != NULL ? clone->finish : tool_clone_copy_attributes)(clone, entry);
+    return (clone->finish != NULL ? clone->finish : copy_attributes)(clone, entry);
 }
 
 static bool join_group(const struct level *level, const struct tool_clone_entry *entry)
@@ -287,7 +275,7 @@ static bool add_open_file(const struct level *level, struct tool_clone_entry *en
     if (from < 0)
         errno = -from;
     if (from < 0 || fstat(from, &entry->status) != 0)
-        return fail_unless_gone(level, entry);
+        return fail(level, entry, "cannot open it");
     return level->clone->is_verbatim && entry->status.st_nlink > 1 ? add_linked(level, entry, from)
                                                                    : add_clone(level, entry, from);
 }
@@ -323,7 +311,7 @@ static bool add_special(const struct level *level, struct tool_clone_entry *entr
     const struct stat *status = &entry->status;
     CLEANUP_CLOSE int from = tool_tree_peek(entry->directory->fd, entry->name, &entry->status);
     if (from < 0)
-        return fail_unless_gone(level, entry);
+        return fail(level, entry, "cannot open it");
     errno = EAGAIN;
     if (S_ISREG(status->st_mode) || S_ISDIR(status->st_mode))
         return fail(level, entry, "it was replaced during the clone");
@@ -388,7 +376,7 @@ static bool add_directory(const struct level *level, struct tool_clone_entry *en
     TOOL_DIRECTORY(replaced);
     bool replaces = level->replaced != NULL && is_directory(level->replaced, entry->name);
     if (!tool_tree_enter(entry->directory, entry->name, &from, why))
-        return excuse(level->clone, ENOENT);
+        return false;
     if (replaces && !tool_tree_enter(level->replaced, entry->name, &replaced, why))
         return false;
     if (mkdirat(level->to->fd, entry->name, 0700) != 0)
@@ -404,12 +392,13 @@ static bool add_directory(const struct level *level, struct tool_clone_entry *en
     return finish(level, entry);
 }
 
-static bool try_entry(const struct level *level, const struct tool_directory *directory,
-                      const char *name, unsigned char type)
+static bool add_entry(void *context, const struct tool_directory *directory, const char *name,
+                      unsigned char type)
 {
+    const struct level *level = context;
     struct tool_clone_entry entry = {directory, name, .replaced = level->replaced};
     bool has_meanings = !level->clone->is_verbatim;
-    if (has_meanings && tool_clone_is_left_out(name))
+    if (has_meanings && left_out_is_reserved(name))
         return true;
     if (type == DT_REG)
         return (has_meanings && level->clone->only == NULL &&
@@ -421,21 +410,6 @@ static bool try_entry(const struct level *level, const struct tool_directory *di
     return type == DT_DIR ? add_directory(level, &entry) : add_special(level, &entry);
 }
 
-// An entry is stale if it was removed while it was copied. The next try finds it gone or replaced.
-static bool add_entry(void *context, const struct tool_directory *directory, const char *name,
-                      unsigned char type)
-{
-    enum { TRIES_MAX = 3 };
-    const struct level *level = context;
-    for (unsigned tries = 1; !try_entry(level, directory, name, type); tries++) {
-        if (tries == TRIES_MAX || !excuse(level->clone, ESTALE))
-            return false;
-        if (path_beneath_remove_tree(level->to->fd, name, NULL) != 0)
-            return tool_tree_fail(level->clone->why, level->to, name, "cannot remove it");
-    }
-    return true;
-}
-
 static bool add_only(struct level *level)
 {
     const struct tool_clone *clone = level->clone;
@@ -445,27 +419,142 @@ static bool add_only(struct level *level)
     return add_entry(level, clone->source, clone->only, IFTODT(status.st_mode));
 }
 
-bool tool_clone_fill(struct tool_clone *clone, const struct tool_directory *staged)
+static bool add_extras(struct level *top)
+{
+    const struct tool_clone *clone = top->clone;
+    bool is_good = true;
+    for (size_t i = 0; i < clone->extra_count && is_good; i++) {
+        struct tool_clone_entry entry = {.directory = clone->source, .name = clone->extras[i].name};
+        is_good = add_open_file(top, &entry, clone->extras[i].file);
+    }
+    return is_good;
+}
+
+static bool refuse_clone(const struct tool_clone *clone)
+{
+    return tool_tree_refuse(clone->why, clone->source, clone->only, "cannot clone it: %s",
+                            tool_clone_error_text());
+}
+
+static bool finish_verbatim(const struct level *top)
+{
+    const struct tool_directory *source = top->clone->source, *parent = top->staged->parent;
+    struct tool_clone_entry entry = {source, ".", source->fd, top->staged->fd, {}, NULL};
+    if (fstat(source->fd, &entry.status) != 0)
+        return fail(top, &entry, "cannot examine it");
+    return finish(top, &entry) &&
+           (path_beneath_remove_tree(parent->fd, LINKS, NULL) == 0 ||
+            tool_tree_fail(top->clone->why, parent, LINKS, "cannot remove it"));
+}
+
+static bool copy_by_names(struct level *top)
+{
+    struct tool_clone *clone = top->clone;
+    struct group *group = top->group;
+    return adopt_project(top) &&
+           (clone->has_only_extras ||
+            (clone->only != NULL ? add_only(top)
+                                 : tool_tree_visit(clone->source, add_entry, top, clone->why))) &&
+           add_extras(top) &&
+           (group->first_to < 0 ||
+            ioctl(group->first_to, LUNFS_IOC_CLONE_GROUP, &group->token) == 0 ||
+            refuse_clone(clone));
+}
+
+// --- one instant (rule 160) ----------------------------------------------------------------------
+
+enum { ATTEMPTS_MAX = 4 };
+
+static bool refuse_changing(const struct tool_clone *clone)
+{
+    forget_failure(clone);
+    errno = EAGAIN;
+    return tool_tree_refuse(clone->why, clone->source, NULL,
+                            "its names or permissions kept changing during the clone; try again, "
+                            "or run the command as root with lunfsd 0.5.0 or later");
+}
+
+static bool take_stamp(const struct tool_clone *clone, uint64_t *stamp)
+{
+    return tool_tree_stamp(clone->source, clone->is_verbatim, stamp, clone->why) ||
+           ((errno == ENOENT || errno == ESTALE) && refuse_changing(clone));
+}
+
+// The clones are made between the two stamps. A failure may be the effect of a change.
+static bool copy_if_still(struct level *top)
+{
+    struct tool_clone *clone = top->clone;
+    uint64_t before, after;
+    if ((clone->is_verbatim && !tool_clone_survey(clone, NULL)) || !take_stamp(clone, &before))
+        return false;
+    bool is_copied = copy_by_names(top);
+    int error = errno;
+    if (!take_stamp(clone, &after))
+        return false;
+    if (after != before)
+        return refuse_changing(clone);
+    errno = error;
+    return is_copied && (!clone->is_verbatim || finish_verbatim(top));
+}
+
+static bool ask_daemon(struct level *top)
+{
+    const struct tool_clone *clone = top->clone;
+    if (!add_extras(top))
+        return false;
+    struct lunfs_clone_tree tree = {
+        .target = top->staged->status.st_ino,
+        .group = top->group->token,
+        .memory_bytes_max = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)getpagesize() / 4,
+        .flags = clone->is_verbatim ? LUNFS_CLONE_VERBATIM : 0,
+    };
+    errno = EXDEV;
+    return (top->staged->status.st_dev == clone->source->status.st_dev &&
+            ioctl(clone->source->fd, LUNFS_IOC_CLONE_TREE, &tree) == 0) ||
+           refuse_clone(clone);
+}
+
+// The daemon checks the caller's privilege first, and then the flags.
+static bool can_ask_daemon(const struct tool_clone *clone)
+{
+    struct lunfs_clone_tree invalid = {.flags = UINT64_MAX};
+    return !clone->has_annex_links &&
+           ioctl(clone->source->fd, LUNFS_IOC_CLONE_TREE, &invalid) != 0 && errno == EINVAL;
+}
+
+static bool fill_by(bool (*way)(struct level *top), struct tool_clone *clone,
+                    const struct tool_directory *staged)
 {
     struct group group = {-1, -1, 0};
     struct level top = {clone, &group, staged, clone->replaced, staged};
-    bool is_good =
-        adopt_project(&top) &&
-        (clone->has_only_extras ||
-         (clone->only != NULL ? add_only(&top)
-                              : tool_tree_visit(clone->source, add_entry, &top, clone->why)));
-    for (size_t i = 0; i < clone->extra_count && is_good; i++) {
-        struct tool_clone_entry entry = {.directory = clone->source, .name = clone->extras[i].name};
-        is_good = add_open_file(&top, &entry, clone->extras[i].file);
-    }
-    if (is_good && group.first_to >= 0 &&
-        ioctl(group.first_to, LUNFS_IOC_CLONE_GROUP, &group.token) != 0)
-        is_good = tool_tree_refuse(clone->why, clone->source, clone->only, "cannot clone it: %s",
-                                   tool_clone_error_text());
-    if (is_good && clone->is_verbatim &&
-        path_beneath_remove_tree(staged->parent->fd, LINKS, NULL) != 0)
-        is_good = tool_tree_fail(clone->why, staged->parent, LINKS, "cannot remove it");
+    bool is_good = way(&top);
+    int error = errno;
     cleanup_close_descriptor(&group.first_from);
     cleanup_close_descriptor(&group.first_to);
+    errno = error;
     return is_good;
+}
+
+static bool remove_entry(void *why, const struct tool_directory *staged, const char *name,
+                         unsigned char type)
+{
+    (void)type;
+    return tool_tree_remove(staged, name, false, why);
+}
+
+// One file has no names that could change, and the source of a revert is a snapshot.
+bool tool_clone_fill(struct tool_clone *clone, const struct tool_directory *staged)
+{
+    if (clone->only != NULL || clone->has_only_extras || clone->replaced != NULL)
+        return fill_by(copy_by_names, clone, staged);
+    for (unsigned attempt = 1;; attempt++) {
+        if (fill_by(can_ask_daemon(clone) ? ask_daemon : copy_if_still, clone, staged))
+            return true;
+        if (errno != EAGAIN || attempt == ATTEMPTS_MAX)
+            return false;
+        forget_failure(clone);
+        if (!tool_tree_visit(staged, remove_entry, clone->why, clone->why) ||
+            (clone->is_verbatim && !tool_tree_remove(staged->parent, LINKS, false, clone->why)))
+            return false;
+    }
 }

@@ -19,7 +19,7 @@ static enum content search(int parent, const char *name, unsigned depth)
     enum content content = list != NULL && depth < TOOL_TREE_DEPTH_MAX ? NO_FILES : UNREADABLE;
     for (const struct dirent *entry; content == NO_FILES && (entry = readdir(list)) != NULL;) {
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-            !tool_clone_is_left_out(entry->d_name))
+            !left_out_is_reserved(entry->d_name))
             content = entry->d_type == DT_DIR ? search(folder, entry->d_name, depth + 1) : FILES;
     }
     if (list != NULL)

@@ -255,7 +255,7 @@ static bool revert_subdirectory(void *context, const struct tool_directory *pare
     struct text *why = level->revert->why;
     TOOL_DIRECTORY(from);
     TOOL_DIRECTORY(to);
-    return type != DT_DIR || tool_clone_is_left_out(name) ||
+    return type != DT_DIR || left_out_is_reserved(name) ||
            (tool_tree_enter(parent, name, &from, why) &&
             tool_tree_enter(level->to, name, &to, why) &&
             revert_directory(level->revert, &from, &to));

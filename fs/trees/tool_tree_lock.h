@@ -15,9 +15,9 @@
 #include <stddef.h>
 
 #include "base/cli/cli.h"
+#include "fs/protocol/copying/left_out.h"
 #include "fs/trees/tool_tree.h"
 
-#define TOOL_SNAPSHOTS          ".snapshots"
 #define TOOL_SNAPSHOT_LOCK      ".lock"
 #define TOOL_SNAPSHOT_REVERTING ".reverting"
 

@@ -70,7 +70,7 @@ static bool visit(void *context, const struct tool_directory *directory, const c
 {
     struct walk *walk = context;
     (void)type;
-    if (walk->maps->has_snapshots || !tool_clone_is_left_out(name))
+    if (walk->maps->has_snapshots || !left_out_is_reserved(name))
         report(walk, visit_entry(walk, directory, name));
     return true;
 }

@@ -394,6 +394,11 @@ tests/unit/test_operation_unnamed_SOURCES   := tests/unit/fs/operations/test_ope
 tests/unit/test_operation_unnamed_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_unnamed_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_tree_clone
+tests/unit/test_tree_clone_SOURCES   := tests/unit/fs/operations/test_tree_clone.c $(OPERATION_WORLD)
+tests/unit/test_tree_clone_LIBRARIES := $(OPERATION_LIBRARIES) vhd
+tests/unit/test_tree_clone_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_operation_clone
 tests/unit/test_operation_clone_SOURCES   := tests/unit/fs/operations/test_operation_clone.c $(OPERATION_WORLD)
 tests/unit/test_operation_clone_LIBRARIES := $(OPERATION_LIBRARIES)

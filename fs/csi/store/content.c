@@ -170,9 +170,7 @@ static bool clone_files(const struct tool_directory *to, const struct csi_claim 
     struct tool_clone clone = {.source = &from, .why = why, .is_verbatim = true};
     if (!as_tree(source, &top, why) || !tool_tree_enter(&top, CSI_DATA, &from, why))
         return false;
-    const struct tool_clone_entry root = {&top, CSI_DATA, from.fd, to->fd, from.status, NULL};
-    return tool_clone_survey(&clone, NULL) && tool_clone_fill(&clone, to) &&
-           tool_clone_copy_attributes(&clone, &root);
+    return tool_clone_fill(&clone, to);
 }
 
 // A snapshot is in no project, where its blocks would count a second time.
@@ -192,8 +190,10 @@ static bool make_directory(struct csi_claim *claim, const struct csi_claim *sour
         return csi_fail_errno(why, "cannot set up the directory of %s", claim->path);
     if (source == NULL || clone_files(&data, source, why))
         return true;
+    if (errno == ENOMEM)
+        return csi_fail(why, GRPC_STATUS_RESOURCE_EXHAUSTED, "; try again, or on a larger host");
     return errno == E2BIG
-               ? csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT, "; copy it in a pod instead")
+               ? csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT, "; upgrade lunfsd on this host")
                : csi_fail_as(why, errno);
 }
 

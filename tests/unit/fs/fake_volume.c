@@ -18,9 +18,9 @@
 #include "fs/looks/look.h"
 #include "fs/operations/claim_exchange.h"
 #include "fs/operations/claim_request.h"
-#include "fs/operations/clone_group.h"
 #include "fs/operations/operation.h"
 #include "fs/operations/resume.h"
+#include "fs/operations/tree/tree_clone.h"
 #include "fs/walks/operation_map.h"
 
 enum { FAKE_FILE_BYTES_MAX = 1 << 20 };
@@ -484,6 +484,12 @@ int operation_prepare_clone(struct volume *volume, uint64_t inode)
 int operation_clone_group(struct volume *volume, const struct clone_pair *pairs, size_t count)
 {
     (void)volume, (void)pairs, (void)count;
+    return -EOPNOTSUPP;
+}
+
+int operation_clone_tree(struct volume *volume, const struct tree_clone_request *request)
+{
+    (void)volume, (void)request;
     return -EOPNOTSUPP;
 }
 

@@ -10,6 +10,7 @@
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
+#include "fs/allocator/allocator.h"
 #include "fs/files/awaited_disks.h"
 #include "fs/files/claim_witness.h"
 #include "fs/files/copy_on_write.h"
@@ -28,11 +29,14 @@
 #include "fs/locks/glimpse/glimpse.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/owned_locks.h"
+#include "fs/quota/quota_shortage.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 
 // What was written but not synced is lost by a crash if it is younger than this.
 static const uint64_t flush_interval_ns = 5000000000;
+// While a shortage lasts, the nodes are reminded of it this often.
+static const uint64_t return_ns = 5000000000;
 
 struct inode_table {
     struct volume *volume;
@@ -49,6 +53,8 @@ struct inode_table {
     bool flush_is_running;
     bool returns_unused; // at the next flush in the background
     bool is_stopping;
+    bool is_returning_ahead;
+    struct wait_queue ahead_returned;
     struct wait_queue flush_ended;
     struct look_ahead_listing listings[LOOK_AHEAD_LISTINGS];
     struct awaited_disks awaited_disks;
@@ -86,6 +92,7 @@ struct inode_table *inode_table_new(struct volume *volume)
     table->flush_timer.fire = on_flush_timer;
     wait_queue_init(&table->drained);
     wait_queue_init(&table->flush_ended);
+    wait_queue_init(&table->ahead_returned);
     size_t share = cache_share_with(volume->cache, &table->pass_pool.bytes);
     uint32_t shown_bytes = volume->options.shown_bytes;
     pass_pool_init(&table->pass_pool, shown_bytes != 0 ? shown_bytes : share);
@@ -328,6 +335,10 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     open_inode_drain(open);
     if (cluster_lock_is_cached(lock, LOCK_EXCLUSIVE))
         flush_or_discard(open);
+    if (cluster_lock_is_cached(lock, LOCK_EXCLUSIVE))
+        open_inode_leave_ahead(open);
+    if (keep == RIGHT_NONE)
+        open->has_left_ahead = open->ahead_end != 0; // others may allocate there
     open->has_left_aside |= open->has_aside;
     open->has_aside = false; // whoever writes next finds them
     open->unread_past_end = 0;
@@ -335,8 +346,6 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     if (open->write_count > 0)
         open->wrote_once = open->write_count == 1;
     open->write_count = 0;
-    if (keep == RIGHT_NONE)
-        open->ahead_first = open->ahead_end = 0; // others may allocate there
     uint64_t unstored_ns = atomic_load(&open->pass.modified_ns);
     open->has_late_time = unstored_ns != 0;
     if (open->has_late_time)
@@ -554,6 +563,74 @@ bool inode_table_return_unused(struct inode_table *table)
     if (table->returns_unused)
         inode_table_note_dirty(table);
     return has_returned;
+}
+
+static bool may_return_ahead(const struct inode_table *table)
+{
+    struct volume *volume = table->volume;
+    return !table->is_stopping && volume->journal != NULL && volume_check(volume) == 0 &&
+           freeze_lets_write(volume->freeze);
+}
+
+// One at a time, or the second would not wait for the file that the first is at.
+static void return_ahead_here(struct inode_table *table, struct quota_owner owner)
+{
+    struct open_inode *open, *next;
+    size_t seen = 0;
+    while (table->is_returning_ahead)
+        wait_queue_wait(table->volume->scheduler, &table->ahead_returned);
+    table->is_returning_ahead = true;
+    for (open = table->by_number; open != NULL; open = next) {
+        open_inode_get(open);
+        if (quota_writer_is_of(&open->quota_writer, owner) && may_return_ahead(table))
+            open_inode_return_ahead(open);
+        next = leave_for_next(open, seen++);
+    }
+    table->is_returning_ahead = false;
+    wait_queue_wake_all(table->volume->scheduler, &table->ahead_returned);
+}
+
+ssize_t inode_table_serve_shortage(struct volume *volume, uint64_t code)
+{
+    struct quota_owner owner;
+    if (volume->quota == NULL || !quota_shortage_decode(code, &owner))
+        return GLIMPSE_DECLINED;
+    quota_shortage_note(volume->quota, owner);
+    return_ahead_here(volume->inodes, owner);
+    return 0;
+}
+
+// A node that does not answer keeps its blocks, as one of release 0.4.0 does.
+static void return_ahead_everywhere(struct volume *volume, struct quota_owner owner)
+{
+    const struct glimpse_question question = {.kind = QUOTA_GLIMPSE_SHORTAGE,
+                                              .argument = quota_shortage_encode(owner)};
+    return_ahead_here(volume->inodes, owner);
+    for (uint32_t peer = 0; peer < glimpses_peer_count(volume->glimpses); peer++) {
+        if (glimpse_ask_peer(volume->glimpses, peer, true, &question, &(struct glimpse_answer){}) ==
+            -EINTR)
+            return;
+    }
+    quota_shortage_note(volume->quota, owner)->returned_ns =
+        environment_boot_ns(volume->environment);
+}
+
+bool inode_table_return_ahead(struct inode_table *table, uint64_t attempt_ns)
+{
+    struct volume *volume = table->volume;
+    bool may_succeed = false;
+    if (allocator_is_exhausted(volume))
+        quota_shortage_note_refusal(volume->quota, QUOTA_OWNER_ALL);
+    for (unsigned i = 0; i < QUOTA_SHORTAGES_MAX && may_return_ahead(table); i++) {
+        struct quota_shortage shortage = quota_shortage_get(volume->quota, i);
+        if (shortage.refused_ns == 0 || shortage.refused_ns < attempt_ns)
+            continue;
+        bool is_due = shortage.returned_ns == 0 || shortage.returned_ns + return_ns < attempt_ns;
+        if (is_due)
+            return_ahead_everywhere(volume, shortage.owner);
+        may_succeed |= is_due || shortage.returned_ns > attempt_ns;
+    }
+    return may_succeed;
 }
 
 static void flush_in_background(void *argument)

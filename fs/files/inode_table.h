@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "fs/locks/lock_service.h"
 
@@ -71,6 +72,12 @@ int inode_table_flush_all(struct inode_table *table);
 // The volume is full: open files give their spare and past blocks back. True if one had any. Those
 // whose lock is not at hand follow within seconds. The caller holds no lock. Waits.
 bool inode_table_return_unused(struct inode_table *table);
+// After an attempt that began at `attempt_ns` has lacked space or quota: all nodes give back what
+// they have allocated ahead for those who lacked it (rule 161). True if another attempt may
+// succeed. The caller holds no lock. Waits.
+bool inode_table_return_ahead(struct inode_table *table, uint64_t attempt_ns);
+// A glimpse_server's part for QUOTA_GLIMPSE_SHORTAGE, whose argument is `code`. Waits.
+ssize_t inode_table_serve_shortage(struct volume *volume, uint64_t code);
 // Before a freeze: calls in the pages that processes may be changing. Whether there were any: some
 // may have been filled meanwhile, for the kernel waited for them. Waits.
 bool inode_table_call_mapped_in(struct inode_table *table);

@@ -34,6 +34,7 @@
 #include "fs/lanes/first_writes.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
+#include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/attributes.h"
 #include "fs/volume/volume.h"
@@ -126,6 +127,11 @@ void open_inode_put(struct open_inode *open)
 
 // --- closing -----------------------------------------------------------------------------------
 
+enum {
+    RETURN_PATIENCE = 4,   // 400 ms
+    LEFT_BLOCKS_MAX = 256, // 1 MiB
+};
+
 void open_inode_note_ahead(struct open_inode *open, uint64_t first, uint64_t end)
 {
     if (open->ahead_end == 0 || first < open->ahead_first)
@@ -134,17 +140,67 @@ void open_inode_note_ahead(struct open_inode *open, uint64_t first, uint64_t end
         open->ahead_end = end;
 }
 
+// Another node may have asked for them meanwhile, with a range that reaches further. Or it is away,
+// and has acknowledged writes in them (rule 76).
+static bool may_be_of_another_node(struct open_inode *open, struct inode *inode, uint64_t end)
+{
+    uint64_t behind;
+    return intent_flag_is_foreign(open, inode) || open_inode_is_shut_out(open, inode) ||
+           extent_map_end(inode, end, EXTENT_FILE_BLOCKS, &behind) != 0 || behind > end;
+}
+
 // Blocks allocated ahead that lie behind the end and hold nothing.
-static int trim_ahead(struct open_inode *open, struct inode *inode)
+static int trim_ahead_by(struct open_inode *open, struct inode *inode,
+                         int (*remove)(struct inode *inode, uint64_t first, uint64_t count))
 {
     uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
     uint64_t first = open->ahead_first > size_blocks ? open->ahead_first : size_blocks;
     uint64_t end = open->ahead_end;
+    bool was_left = open->has_left_ahead;
     open->ahead_first = open->ahead_end = 0;
-    if (first >= end)
+    open->has_left_ahead = false;
+    if (first >= end || (was_left && may_be_of_another_node(open, inode, end)))
         return 0;
     open_inode_drain(open);
-    return file_blocks_remove(inode, first, end - first);
+    return remove(inode, first, end - first);
+}
+
+static int trim_ahead(struct open_inode *open, struct inode *inode)
+{
+    return trim_ahead_by(open, inode, file_blocks_remove);
+}
+
+// As a discard, it does not wait for the group of a stalled node (rule 137).
+static void trim_ahead_now(struct open_inode *open)
+{
+    struct inode inode;
+    if (inode_load(&inode, open->volume, open->number) != 0)
+        return;
+    open_inode_drain(open);
+    if (open_inode_flush(open, &inode) == 0)
+        trim_ahead_by(open, &inode, file_blocks_discard);
+    open->ahead_blocks = 0;
+    inode_unload(&inode);
+}
+
+void open_inode_leave_ahead(struct open_inode *open)
+{
+    bool is_little = open_inode_has_rivals(open) && open->ahead_blocks <= LEFT_BLOCKS_MAX;
+    if (open->ahead_end != 0 && !is_little)
+        trim_ahead_now(open);
+    open->ahead_blocks = 0;
+}
+
+// The caller may be writing back a page for which the lock's demotion waits.
+void open_inode_return_ahead(struct open_inode *open)
+{
+    LOCK_SET(set);
+    set.flags = lock_patience(RETURN_PATIENCE);
+    lock_set_add(&set, lock_name_inode(open->number), LOCK_EXCLUSIVE);
+    if (open->ahead_end == 0 || lock_set_acquire(&set, open->volume) != 0)
+        return;
+    trim_ahead_now(open);
+    lock_set_release(&set);
 }
 
 void open_inode_trim_ahead(struct open_inode *open)
@@ -158,7 +214,7 @@ void open_inode_trim_ahead(struct open_inode *open)
 
 void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t hole_end)
 {
-    if (open == NULL)
+    if (open == NULL || open->has_left_ahead)
         return;
     uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
     uint64_t first = open->ahead_first > size_blocks ? open->ahead_first : size_blocks;

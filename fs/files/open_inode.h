@@ -112,6 +112,7 @@ struct open_inode {
     uint64_t placed_first, placed_end; // holes that got spare blocks one after the other
     uint64_t ahead_blocks;             // how much the last first-write allocated ahead
     uint64_t ahead_first, ahead_end;   // blocks allocated ahead behind the size, by this node
+    bool has_left_ahead;               // another node has had the lock since
     uint64_t rivals_until_ns; // boot clock: other nodes use the file until then, supposedly
     uint64_t unread_past_end; // no I/O thread reads the past blocks below this place
     bool has_aside;           // spare or past blocks (fs/files/copy_on_write.h), as far as known
@@ -136,6 +137,11 @@ void open_inode_note_ahead(struct open_inode *open, uint64_t first, uint64_t end
 // Gives back what was allocated ahead behind the end. LOCK_INODE is held EXCLUSIVE. If that fails
 // it stays with the file, as after a crash. Waits.
 void open_inode_trim_ahead(struct open_inode *open);
+// The exclusive right to LOCK_INODE is about to go. What was allocated ahead is given back, unless
+// it is little and nodes use the file in turn (rule 161). Waits.
+void open_inode_leave_ahead(struct open_inode *open);
+// Takes the lock to give back what was allocated ahead, unless that takes long. Waits.
+void open_inode_return_ahead(struct open_inode *open);
 // The file is about to grow over a hole that ends at byte `hole_end`: gives back what was allocated
 // ahead in it, unless that is little. As above; the inode is loaded, and `open` may be NULL.
 void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t hole_end);

@@ -13,6 +13,7 @@
 #include "fs/locks/lock_types.h"
 #include "fs/looks/look_inode.h"
 #include "fs/quota/quota.h"
+#include "fs/quota/quota_shortage.h"
 #include "fs/quota/quota_watch.h"
 #include "fs/restart/restart_hold.h"
 #include "fs/volume/volume.h"
@@ -196,6 +197,8 @@ ssize_t look_serve(struct volume *volume, const struct glimpse_question *questio
     bool is_cached;
     if (question->kind == QUOTA_GLIMPSE_LEDGER)
         return quota_serve_ledger(volume->quota, question, answer);
+    if (question->kind == QUOTA_GLIMPSE_SHORTAGE)
+        return inode_table_serve_shortage(volume, question->argument);
     if (question->kind >= QUOTA_GLIMPSE_BEGIN && question->kind <= QUOTA_GLIMPSE_END)
         return quota_watch_serve(volume->quota, question, answer);
     if (question->kind >= RESTART_GLIMPSE_BEGIN && question->kind <= RESTART_GLIMPSE_END)

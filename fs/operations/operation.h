@@ -273,11 +273,12 @@ bool operation_reclaim(struct volume *volume);
 struct reclaim {
     uint64_t freed_count, attempt_ns; // when the last attempt began
     uint64_t added_count;             // at the first failure
-    bool has_failed, is_over;
+    bool has_failed, is_over, has_returned_ahead;
 };
 struct reclaim operation_reclaim_begin(struct volume *volume);
-// True if something was freed since the last attempt began, or open files had spare blocks to give
-// back. Waits briefly for files whose open lock another node still caches.
+// True if something was freed since the last attempt began, or open files had spare blocks or
+// blocks allocated ahead to give back. Waits briefly for files whose open lock another node still
+// caches.
 bool operation_reclaim_some(struct volume *volume, struct reclaim *reclaim);
 // Ends an operation that `coroutine` is in with -EINTR, if it waits for other nodes (its locks, a
 // number, free space) and has changed nothing yet, or like write whole pieces: true if so. May be

@@ -34,6 +34,8 @@
 #include "fs/maps/work_slice.h"
 #include "fs/operations/operation_private.h"
 #include "fs/operations/write/recorded_space.h"
+#include "fs/quota/quota.h"
+#include "fs/quota/quota_shortage.h"
 #include "fs/volume/volume.h"
 #include "fs/walks/ahead_seek.h"
 
@@ -131,6 +133,15 @@ static void take_back(struct allocating *a)
     }
 }
 
+// Otherwise a tenant could keep the whole volume from allocating ahead (rule 161).
+static bool is_beyond_project(const struct allocating *a)
+{
+    struct quota_row row;
+    uint32_t project = inode_project(a->inode);
+    return project != 0 && quota_get_project(a->open->volume->quota, project, &row) == 0 &&
+           row.limits.block_hard != 0 && a->missing > row.limits.block_hard;
+}
+
 // A volume that cannot hold it is not tried: its last blocks would be locked, taken, given back.
 static int check_space(struct allocating *a, uint64_t end)
 {
@@ -141,7 +152,10 @@ static int check_space(struct allocating *a, uint64_t end)
         a->missing += run.state == EXTENT_HOLE ? run.block_count : 0;
     }
     begin_phase(a, GIVING, a->offset / BLOCK_BYTES);
-    return allocator_check_room(a->open->volume, a->missing);
+    int result = allocator_check_room(a->open->volume, a->missing);
+    if (result == -ENOSPC && !is_beyond_project(a))
+        quota_shortage_note_refusal(a->open->volume->quota, QUOTA_OWNER_ALL);
+    return result;
 }
 
 static int allocate_range(struct allocating *a)

@@ -159,6 +159,12 @@ static int wait_for_reaper(struct volume *volume, const struct reclaim *reclaim)
 bool operation_reclaim_some(struct volume *volume, struct reclaim *reclaim)
 {
     struct reaper *reaper = inode_table_reaper(volume);
+    if (!reclaim->has_returned_ahead &&
+        inode_table_return_ahead(volume->inodes, reclaim->attempt_ns)) {
+        reclaim->has_returned_ahead = true;
+        reclaim->attempt_ns = environment_boot_ns(volume->environment);
+        return true;
+    }
     if (reclaim->is_over)
         return false;
     if (!reclaim->has_failed)

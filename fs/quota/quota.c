@@ -356,6 +356,8 @@ static int take_owner(struct taking *taking)
             result = settled != 0 ? settled : TAKE_NO_ENTRY;
         }
     } while (result == TAKE_NO_ENTRY);
+    if (result == TAKE_SHORT && taking->request.blocks > 0)
+        quota_shortage_note_refusal(quota, taking->owner);
     if (result == TAKE_SHORT)
         note_limit(taking, "quota.exceeded", "has reached its quota; a change was refused");
     return result == TAKE_SHORT ? -EDQUOT : result;

@@ -9,6 +9,7 @@
 #include "base/runtime/environment.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/quota/quota.h"
+#include "fs/quota/quota_shortage.h"
 #include "fs/structures/slot_tree.h"
 #include "fs/structures/transaction.h"
 
@@ -34,6 +35,8 @@ struct quota {
     bool is_on;
     bool is_ledger_bad;                         // ours cannot be read: nothing is charged
     struct quota_writing_owner *writing_owners; // by key
+    struct quota_shortage shortages[QUOTA_SHORTAGES_MAX];
+    uint64_t shortages_until_ns; // the end of the last one
     // Settles and renews shares in the background (quota_idle.c).
     struct environment_timer timer;
     uint64_t due_ns; // of the next pass, also while one runs; 0: none

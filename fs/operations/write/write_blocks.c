@@ -13,6 +13,8 @@
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
 #include "fs/maps/map_debts.h"
+#include "fs/protocol/csi_folder.h"
+#include "fs/quota/quota_shortage.h"
 #include "fs/volume/volume.h"
 
 enum {
@@ -23,9 +25,31 @@ enum {
     AHEAD_SHARED_SHARE = 4,  // of a file to which several nodes append
 };
 
+static bool is_of_claim(const struct open_inode *open)
+{
+    return open->quota_writer.ids[QUOTA_PROJECT] - CSI_PROJECT_FIRST < CSI_PROJECT_COUNT;
+}
+
+static bool is_short(const struct open_inode *open)
+{
+    return allocator_is_short(open->volume) ||
+           quota_writer_is_short(open->volume->quota, &open->quota_writer);
+}
+
+// Blocks inside a file cannot be told from those that fallocate(2) has given it, so they would
+// count against a limit for good. A VM's disk would have an extent for each write without them.
+static bool may_guess_inside(const struct open_inode *open)
+{
+    return !is_short(open) &&
+           (open->owner_lock != NULL || (open->direct_writers > 0 && !is_of_claim(open)) ||
+            !quota_writer_may_have_limit(open->volume->quota, &open->quota_writer));
+}
+
 // Of a file that grows on and on. No run is longer than a group, and half of one is easily found.
 uint64_t writing_next_ahead(struct open_inode *open)
 {
+    if (is_short(open))
+        return 0;
     uint64_t half_group = geometry_ag_block_count(&open->volume->geometry, 0) / 2;
     uint64_t most = half_group < AHEAD_BLOCKS_MAX ? half_group : AHEAD_BLOCKS_MAX;
     uint64_t wanted = open->ahead_blocks * AHEAD_GROWTH;
@@ -89,14 +113,14 @@ static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed,
 {
     struct open_inode *open = w->open;
     uint64_t wanted = needed;
-    if (allocator_is_short(open->volume))
+    if (w->is_growing ? is_short(open) : !may_guess_inside(open))
         return needed;
     bool goes_on = w->offset == open->next_offset && w->offset > 0 && !writing_takes_spare(w);
     if (goes_on && w->is_growing) {
         wanted = writing_next_ahead(open);
     } else if (w->offset == w->size && open_inode_has_rivals(open)) {
         // Nodes that append in turn would each allocate single blocks in their own groups. What is
-        // left over stays with the file once the lock has gone, so it is little.
+        // left over stays with the file while others have the lock, so it is little.
         uint64_t share = w->size / BLOCK_BYTES / AHEAD_SHARED_SHARE;
         wanted = needed + (share < AHEAD_BLOCKS_MIN ? share : AHEAD_BLOCKS_MIN);
     } else if (!w->is_growing) {
@@ -130,7 +154,7 @@ static int fill_before(struct writing *w, const struct extent *hole, uint64_t *a
     uint64_t first = hole->file_block / AHEAD_BLOCKS_MIN * AHEAD_BLOCKS_MIN, behind;
     bool goes_on = w->is_growing || w->offset == w->open->next_offset;
     *allocated = 0;
-    if (goes_on || first == hole->file_block || allocator_is_short(w->open->volume))
+    if (goes_on || first == hole->file_block || !may_guess_inside(w->open))
         return 0;
     int result = extent_map_end(&w->inode, first, hole->file_block, &behind);
     if (result != 0 || behind >= hole->file_block)

@@ -70,8 +70,10 @@ static bool check_same_source(const struct csi_claim *claim, const struct csi_cl
 static bool accept_existing(const struct creation *c)
 {
     struct csi_record wanted = c->claim.record;
+    bool has_kind = c->source != NULL || csi_kind_is_formatted(wanted.kind);
     TEXT(cause, 512);
-    if (!csi_wish_choose_kind(c->request, &c->class, &c->claim.record, &wanted.kind, &cause) ||
+    if (!csi_wish_choose_kind(c->request, &c->class, has_kind ? &c->claim.record : NULL, &wanted,
+                              &cause) ||
         !csi_wish_choose_size(c->request->capacity_range, &wanted, &cause) ||
         wanted.kind != c->claim.record.kind || wanted.size_bytes != c->claim.record.size_bytes)
         return csi_fail(c->why, GRPC_STATUS_ALREADY_EXISTS,
@@ -91,8 +93,7 @@ static bool create_new(struct creation *c)
         record->size_bytes = c->source->record.size_bytes;
     }
     return csi_wish_choose_kind(c->request, &c->class,
-                                c->source != NULL ? &c->source->record : NULL, &record->kind,
-                                c->why) &&
+                                c->source != NULL ? &c->source->record : NULL, record, c->why) &&
            csi_wish_choose_size(c->request->capacity_range, record, c->why) &&
            csi_work_create(&c->claim, c->source, c->why);
 }

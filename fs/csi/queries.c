@@ -22,7 +22,7 @@ bool csi_controller_validate(const struct csi_call *call)
         !csi_claim_open(&claim, F_UNLCK, call->why))
         return false;
     for (size_t i = 0; i < request->n_volume_capabilities; i++) {
-        if (!csi_wish_check_kind(claim.record.kind, request->volume_capabilities[i],
+        if (!csi_wish_check_kind(&claim.record, request->volume_capabilities[i],
                                  GRPC_STATUS_INVALID_ARGUMENT, &cause)) {
             validation->message = csi_condition(&cause)->message;
             return true;

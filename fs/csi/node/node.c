@@ -46,8 +46,7 @@ static bool begin_use(struct csi_claim *claim, const char *id, Capability *capab
 {
     return csi_wish_check_complete(&capability, 1, why) && begin(claim, id, why) &&
            csi_claim_open(claim, F_RDLCK, why) && check_daemon(claim->volume, why) &&
-           csi_wish_check_kind(claim->record.kind, capability, GRPC_STATUS_FAILED_PRECONDITION,
-                               why);
+           csi_wish_check_kind(&claim->record, capability, GRPC_STATUS_FAILED_PRECONDITION, why);
 }
 
 static bool check_mounted(const struct csi_claim *claim, const struct csi_device *device,

@@ -81,9 +81,18 @@ static bool is_shared(const Capability *capability)
     return mode == MODE__MULTI_NODE_READER_ONLY || mode == MODE__MULTI_NODE_MULTI_WRITER;
 }
 
-bool csi_wish_check_kind(enum csi_kind kind, const Capability *capability, grpc_status_code code,
-                         struct text *why)
+// A clone's class may name another file system than its source has.
+static bool is_type_of(const struct csi_record *record, const char *type)
 {
+    bool is_known = strcasecmp(type, "ext4") == 0 || strcasecmp(type, "xfs") == 0;
+    return *type == '\0' || strcasecmp(type, csi_kind_name(record->kind)) == 0 ||
+           (is_known && *record->source != '\0');
+}
+
+bool csi_wish_check_kind(const struct csi_record *record, const Capability *capability,
+                         grpc_status_code code, struct text *why)
+{
+    enum csi_kind kind = record->kind;
     Mode mode = capability->access_mode->mode;
     bool is_block = kind == CSI_BLOCK || kind == CSI_MIGRATABLE;
     if (!is_shared(capability) && mode != MODE__SINGLE_NODE_WRITER &&
@@ -99,9 +108,10 @@ bool csi_wish_check_kind(enum csi_kind kind, const Capability *capability, grpc_
     if (!csi_kind_is_formatted(kind))
         return true;
     if (is_shared(capability))
-        return csi_fail(why, code, "%s cannot be mounted on several nodes", csi_kind_name(kind));
+        return csi_fail(why, code, "%s cannot be mounted on several nodes; use ReadWriteOnce",
+                        csi_kind_name(kind));
     const char *type = trimmed(capability->mount->fs_type);
-    return *type == '\0' || strcasecmp(type, csi_kind_name(kind)) == 0 ||
+    return is_type_of(record, type) ||
            csi_fail(why, code,
                     "the claim cannot have the file system '%.40s': a new one gets ext4 or xfs, "
                     "and a clone that of its source",
@@ -117,30 +127,31 @@ static enum csi_kind kind_for(const CreateRequest *request, const struct csi_cla
         has_nodes = has_nodes || is_shared(request->volume_capabilities[i]);
     if (mount == NULL)
         return has_nodes && class->is_migratable ? CSI_MIGRATABLE : CSI_BLOCK;
+    if (source != NULL && (source->kind == CSI_DIRECTORY || csi_kind_is_formatted(source->kind)))
+        return source->kind;
     if (has_nodes)
         return CSI_DIRECTORY;
-    if (source != NULL && csi_kind_is_formatted(source->kind))
-        return source->kind;
     return strcasecmp(trimmed(mount->fs_type), "xfs") == 0 ? CSI_XFS : CSI_EXT4;
 }
 
 // Any disk can become a block claim. The reverse would let a pod choose what the host's kernel
 // mounts.
 bool csi_wish_choose_kind(const CreateRequest *request, const struct csi_class *class,
-                          const struct csi_record *source, enum csi_kind *kind, struct text *why)
+                          const struct csi_record *source, struct csi_record *record,
+                          struct text *why)
 {
-    *kind = kind_for(request, class, source);
+    record->kind = kind_for(request, class, source);
     for (size_t i = 0; i < request->n_volume_capabilities; i++) {
-        if (!csi_wish_check_kind(*kind, request->volume_capabilities[i],
+        if (!csi_wish_check_kind(record, request->volume_capabilities[i],
                                  GRPC_STATUS_INVALID_ARGUMENT, why))
             return false;
     }
-    return source == NULL || source->kind == *kind ||
+    return source == NULL || source->kind == record->kind ||
            (source->kind != CSI_DIRECTORY && request->volume_capabilities[0]->block != NULL) ||
            csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT,
                     "a source of the kind %s cannot become a claim of the kind %s; use the volume "
-                    "mode and access modes of the source",
-                    csi_kind_name(source->kind), csi_kind_name(*kind));
+                    "mode of the source",
+                    csi_kind_name(source->kind), csi_kind_name(record->kind));
 }
 
 // --- sizes ---------------------------------------------------------------------------------------

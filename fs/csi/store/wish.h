@@ -15,12 +15,13 @@ bool csi_wish_read_class(Pair *const *parameters, size_t count, struct csi_class
                          struct text *why);
 // Whether there is at least one, and none lacks a field.
 bool csi_wish_check_complete(Capability *const *capabilities, size_t count, struct text *why);
-// Whether a claim of that kind can be used in this way. Fails with `code`.
-bool csi_wish_check_kind(enum csi_kind kind, const Capability *capability, grpc_status_code code,
-                         struct text *why);
-// `source` is what the claim is cloned from, or NULL.
+// Whether the claim can be used in this way. Fails with `code`.
+bool csi_wish_check_kind(const struct csi_record *record, const Capability *capability,
+                         grpc_status_code code, struct text *why);
+// Sets the record's kind. `source` is what the claim is cloned from, or NULL.
 bool csi_wish_choose_kind(const CreateRequest *request, const struct csi_class *class,
-                          const struct csi_record *source, enum csi_kind *kind, struct text *why);
+                          const struct csi_record *source, struct csi_record *record,
+                          struct text *why);
 // Raises the record's size, which may be 0, into the range. `range` may be NULL.
 bool csi_wish_choose_size(const Range *range, struct csi_record *record, struct text *why);
 bool csi_wish_is_read_only(const Capability *capability);

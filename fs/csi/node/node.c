@@ -26,10 +26,24 @@ static bool begin(struct csi_claim *claim, const char *id, struct text *why)
                       : csi_fail_errno(why, "cannot open " CSI_RUN_DIRECTORY "/locks");
 }
 
+// With it, a change on another host makes the kernel drop all names, and with them whatever is
+// mounted inside a claim, such as a Secret.
+static bool check_options(const struct csi_claim *claim, const char *options, struct text *why)
+{
+    return claim->record.kind != CSI_DIRECTORY ||
+           strstr(csi_text(",%s,", options), ",keep-names,") == NULL ||
+           csi_fail(
+               why, GRPC_STATUS_FAILED_PRECONDITION,
+               "this host has mounted %s with keep-names, which would remove the mounts inside "
+               "a shared directory: mount it without that option",
+               claim->volume->mount);
+}
+
 // An older one lets two pods of this host write to one disk, and a pod leave its quota. It still
 // runs after an upgrade of its package.
-static bool check_daemon(const struct csi_volume *volume, struct text *why)
+static bool check_daemon(const struct csi_claim *claim, struct text *why)
 {
+    const struct csi_volume *volume = claim->volume;
     struct json_object *info = csi_volume_ask(volume, "info", NULL, why);
     const char *version = json_text(info, "version");
     return info != NULL &&
@@ -37,7 +51,8 @@ static bool check_daemon(const struct csi_volume *volume, struct text *why)
             csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
                      "this host runs lunfsd %s, and claims need " LUNFS_PEER_VERSION_MIN
                      ": upgrade it, and run `lunfs restart %s`",
-                     version, volume->mount));
+                     version, volume->mount)) &&
+           check_options(claim, json_text(info, "options"), why);
 }
 
 // The shared lock keeps a deletion away.
@@ -45,7 +60,7 @@ static bool begin_use(struct csi_claim *claim, const char *id, Capability *capab
                       struct text *why)
 {
     return csi_wish_check_complete(&capability, 1, why) && begin(claim, id, why) &&
-           csi_claim_open(claim, F_RDLCK, why) && check_daemon(claim->volume, why) &&
+           csi_claim_open(claim, F_RDLCK, why) && check_daemon(claim, why) &&
            csi_wish_check_kind(&claim->record, capability, GRPC_STATUS_FAILED_PRECONDITION, why);
 }
 

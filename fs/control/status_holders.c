@@ -56,6 +56,8 @@ static void add_export(void *context, const struct export_status *status)
     if ((options->inode & EXPORT_DEVICE) == 0)
         json_add_number(row, "inode", options->inode);
     json_add_text(row, "file", options->file);
+    if (options->claim[0] != '\0')
+        json_add_text(row, "claim", options->claim);
     json_add_flag(row, "read_only", options->is_read_only);
     json_add_flag(row, "owner", status->ownership == EXPORT_OWNER);
     json_add_text(row, "while_locked", options->lock);

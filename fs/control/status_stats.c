@@ -185,12 +185,14 @@ static void add_disks(const struct status_source *source, bool is_wanted,
         exports_copy_meters(source->exports, &disks);
     for (; shown < disks.count; shown++) {
         const struct disk_meter *disk = &disks.of[shown];
-        bytes += DISK_BYTES_MAX + name_bytes_max(disk->file);
+        bytes += DISK_BYTES_MAX + name_bytes_max(disk->file) + name_bytes_max(disk->claim);
         if (bytes > DISKS_BYTES_MAX)
             break;
         struct json_object *row = add_row(rows);
         json_add_number(row, "inode", disk->inode);
         json_add_text(row, "file", disk->file);
+        if (*disk->claim != '\0')
+            json_add_text(row, "claim", disk->claim);
         add_meter(row, &disk->meter);
         if (shown % DISKS_BETWEEN_PAUSES == DISKS_BETWEEN_PAUSES - 1 &&
             coroutine_current(scheduler) != NULL)

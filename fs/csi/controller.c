@@ -86,6 +86,8 @@ static bool accept_existing(const struct creation *c)
 static bool create_new(struct creation *c)
 {
     struct csi_record *record = &c->claim.record;
+    record->namespace = c->class.namespace;
+    record->name = c->class.name;
     if (c->source != NULL) {
         if (!csi_claim_open(c->source, F_RDLCK, c->why))
             return false;
@@ -122,14 +124,16 @@ bool csi_controller_create(const struct csi_call *call)
     return true;
 }
 
-static bool take_snapshot(struct csi_claim *snapshot, struct csi_claim *source, struct text *why)
+static bool take_snapshot(struct csi_claim *snapshot, struct csi_claim *source,
+                          const struct csi_class *class, struct text *why)
 {
     if (snapshot->directory >= 0)
         return check_same_source(snapshot, source, why) && csi_work_confirm(snapshot, why);
     if (!csi_claim_open(source, F_RDLCK, why))
         return false;
     snapshot->record =
-        (struct csi_record){source->record.kind, source->record.size_bytes, .source = source->path};
+        (struct csi_record){source->record.kind, source->record.size_bytes, .source = source->path,
+                            .namespace = class->namespace, .name = class->name};
     return csi_work_create(snapshot, source, why);
 }
 
@@ -150,7 +154,7 @@ bool csi_controller_create_snapshot(const struct csi_call *call)
         return false;
     csi_claim_init(&snapshot, source.volume, CSI_SNAPSHOTS, key);
     if (!csi_claim_read(&snapshot, F_WRLCK, call->why) ||
-        !take_snapshot(&snapshot, &source, call->why))
+        !take_snapshot(&snapshot, &source, &class, call->why))
         return false;
     ((SnapshotEntry *)call->reply)->snapshot = csi_claim_describe_snapshot(&snapshot);
     csi_log("created %s", snapshot.path);

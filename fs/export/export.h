@@ -21,6 +21,7 @@
 #include "base/virtio/virtio_block.h"
 #include "fs/export/blockdev/blockdev_node.h"
 #include "fs/export/export_format.h"
+#include "fs/protocol/csi_folder.h"
 #include "fs/protocol/export_link.h"
 #include "fs/volume/request_wait.h"
 #include "vhd/vhd.h"
@@ -88,6 +89,7 @@ struct export_options {
     bool succeeds;        // that generation need not be offered (rule 84)
     bool fails_when_full; // a write without space: an error; else it waits for space
     char serial[VIRTIO_BLOCK_SERIAL_BYTES + 1]; // "": made from the inode
+    char claim[CSI_LABEL_BYTES];                // NAMESPACE/NAME in Kubernetes, or ""
 
     // Not 0: the file was exported already when this export began. Chosen by the daemon.
     uint64_t own_key;

@@ -44,6 +44,8 @@ void status_export_add_options(struct json_object *object, const struct export_o
         json_add_text(object, "changes", options->changes);
     if (options->lock[0] != '\0')
         json_add_text(object, "while_locked", options->lock);
+    if (options->claim[0] != '\0')
+        json_add_text(object, "claim", options->claim);
     json_add_number(object, "queues", options->queues);
     json_add_flag(object, "read_only", options->is_read_only);
     json_add_flag(object, "migratable", options->is_migratable);
@@ -166,6 +168,9 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
     options->burst_ms = json_number(arguments, "burst_ms");
     if (json_object_object_get_ex(arguments, "force", &member))
         options->is_forced = json_object_get_boolean(member);
+    *why = "the name of the Kubernetes claim is too long";
+    if (!take_text(arguments, "claim", options->claim, sizeof(options->claim)))
+        return false;
     *why = "argument too long: the limit is 107 bytes for the path of a socket, lock file or "
            "change map, and 20 bytes for a serial number";
     return take_text(arguments, "file", options->file, sizeof(options->file)) &&

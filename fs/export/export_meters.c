@@ -51,7 +51,8 @@ void exports_copy_meters(const struct exports *exports, struct disk_meters *disk
             struct disk_meter *disk = &disks->of[disks->count++];
             disk->inode = export_is_device(options) ? 0 : options->inode;
             disk->file = strdup(options->file);
-            CHECK(disk->file != NULL);
+            disk->claim = strdup(options->claim);
+            CHECK(disk->file != NULL && disk->claim != NULL);
         }
         add_queues(sorted[i], &disks->of[disks->count - 1].meter);
     }
@@ -60,7 +61,9 @@ void exports_copy_meters(const struct exports *exports, struct disk_meters *disk
 
 void disk_meters_deinit(struct disk_meters *disks)
 {
-    for (size_t i = 0; i < disks->count; i++)
+    for (size_t i = 0; i < disks->count; i++) {
         free(disks->of[i].file);
+        free(disks->of[i].claim);
+    }
     free(disks->of);
 }

@@ -10,6 +10,7 @@ struct exports;
 struct disk_meter {
     uint64_t inode; // 0: a block device, or a file on other storage
     char *file;     // as it was named when it was exported
+    char *claim;    // "" unless it is one of Kubernetes
     struct io_meter meter;
 };
 

@@ -5,5 +5,10 @@
 
 #define CSI_FOLDER ".lunfs-csi"
 
+// Beside each claim's or snapshot's content.
+#define CSI_RECORD "record.json"
+// Of NAMESPACE/NAME, as Kubernetes limits them, and terminated.
+enum { CSI_LABEL_BYTES = 63 + 1 + 253 + 1 };
+
 // The projects of its directory claims. Administrators choose small numbers.
 enum { CSI_PROJECT_FIRST = 1 << 30, CSI_PROJECT_COUNT = 1 << 30 };

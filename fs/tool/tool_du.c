@@ -2,11 +2,14 @@
 // lunfs du: what files take, by whether others have the same blocks.
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/escape.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
@@ -15,6 +18,7 @@
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/clone_request.h"
+#include "fs/protocol/csi_folder.h"
 
 static const char *explain(int error)
 {
@@ -24,15 +28,62 @@ static const char *explain(int error)
                             : path_beneath_error_text(error);
 }
 
-static void show(const char *file, const struct lunfs_usage *usage, struct json_object *rows)
+// The claim or snapshot of Kubernetes that the last file belongs to.
+struct claim {
+    char parent[PATH_MAX]; // of that file, as it was named
+    char directory[PATH_MAX];
+    char label[CSI_LABEL_BYTES]; // "": it has no name
+};
+
+// Its directory is CSI_FOLDER/FOLDER/KEY. False, with a message, if its record cannot be read.
+static bool find_claim(const char *file, struct claim *claim)
+{
+    char path[PATH_MAX];
+    const char *slash = strrchr(file, '/');
+    snprintf(path, sizeof(path), "%.*s/", slash != NULL ? (int)(slash - file) : 1,
+             slash != NULL ? file : ".");
+    if (strcmp(path, claim->parent) == 0)
+        return true;
+    text_copy(claim->parent, sizeof(claim->parent), path);
+    char *end = realpath(file, path) != NULL ? strstr(path, "/" CSI_FOLDER "/") : NULL;
+    bool is_work = end != NULL && strstr(end, "/work/") == end + strlen("/" CSI_FOLDER);
+    for (int level = 0; level < 3 && end != NULL; level++)
+        end = strchr(end + 1, '/');
+    *(end != NULL && !is_work ? end : path) = '\0';
+    if (strcmp(path, claim->directory) == 0)
+        return true;
+    text_copy(claim->directory, sizeof(claim->directory), path);
+    *claim->label = '\0';
+    if (*path == '\0')
+        return true;
+    TEXT(name, PATH_MAX);
+    text_add(&name, "%s/" CSI_RECORD, path);
+    CLEANUP_CLOSE int stored = path_named_open(name.bytes, O_RDONLY | O_NOFOLLOW, 0);
+    char bytes[4096];
+    ssize_t length = stored >= 0 ? read(stored, bytes, sizeof(bytes)) : -1;
+    CLEANUP_JSON struct json_object *record =
+        length >= 0 ? json_record_decode(bytes, (size_t)length) : NULL;
+    if (record == NULL)
+        tool_fail(0, "%s: %s", name.bytes, length < 0 ? explain(-errno) : "it is damaged");
+    else if (*json_text(record, "name") != '\0')
+        snprintf(claim->label, sizeof(claim->label), "%s/%s", json_text(record, "namespace"),
+                 json_text(record, "name"));
+    return record != NULL;
+}
+
+static void show(const char *file, const char *claim, const struct lunfs_usage *usage,
+                 struct json_object *rows)
 {
     if (rows == NULL) {
-        escape_printf("%16llu %16llu  %s\n", (unsigned long long)usage->exclusive_bytes,
-                      (unsigned long long)usage->shared_bytes, file);
+        escape_printf("%16llu %16llu  %s%s%s\n", (unsigned long long)usage->exclusive_bytes,
+                      (unsigned long long)usage->shared_bytes, file, *claim != '\0' ? "  " : "",
+                      claim);
         return;
     }
     struct json_object *row = json_append_object(rows);
     json_add_text(row, "file", file);
+    if (*claim != '\0')
+        json_add_text(row, "claim", claim);
     json_add_number(row, "exclusive_bytes", usage->exclusive_bytes);
     json_add_number(row, "shared_bytes", usage->shared_bytes);
 }
@@ -41,6 +92,7 @@ struct summing {
     struct file_walk walk; // first
     struct json_object *rows;
     struct lunfs_usage total;
+    struct claim claim;
     bool has_failed;
 };
 
@@ -61,7 +113,8 @@ static void add_file(struct summing *summing, const char *path, int file)
         report(&summing->walk, path, result);
         return;
     }
-    show(path, &usage, summing->rows);
+    summing->has_failed |= !find_claim(path, &summing->claim);
+    show(path, summing->claim.label, &usage, summing->rows);
     summing->total.exclusive_bytes += usage.exclusive_bytes;
     summing->total.shared_bytes += usage.shared_bytes;
 }
@@ -107,7 +160,7 @@ static int run_du(const struct cli_call *call)
     if (cli_has(call, "json"))
         tool_print_json(summing.rows);
     else
-        show("total", &summing.total, NULL);
+        show("total", "", &summing.total, NULL);
     return summing.has_failed ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
 }
 

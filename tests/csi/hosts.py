@@ -62,6 +62,11 @@ def fails(*numbers):
         raise AssertionError(f"no error; wanted one of {numbers}")
 
 
+def named(kind, namespace, name):
+    """The parameters that a sidecar adds."""
+    return {f"csi.storage.k8s.io/{kind}/namespace": namespace, f"csi.storage.k8s.io/{kind}/name": name}
+
+
 def succeeds(function, *arguments):
     with contextlib.suppress(client.Refusal):
         function(*arguments)

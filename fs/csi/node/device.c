@@ -120,6 +120,9 @@ static struct json_object *describe_export(const struct csi_claim *claim, uint64
     json_add_text(export, "file",
                   csi_text("%s/" CSI_FOLDER "/%s/" CSI_DISK, claim->volume->mount, claim->path));
     json_add_text(export, "format", "raw");
+    if (*claim->record.name != '\0')
+        json_add_text(export, "claim",
+                      csi_text("%s/%s", claim->record.namespace, claim->record.name));
     json_add_text(export, "block", link_of(claim));
     json_add_flag(export, "migratable", claim->record.kind == CSI_MIGRATABLE);
     json_add_text(export, "no_space", csi_kind_is_formatted(claim->record.kind) ? "wait" : "fail");

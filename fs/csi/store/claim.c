@@ -12,8 +12,7 @@
 #include "base/host/draft.h"
 #include "base/memory.h"
 #include "base/space/full_volume.h"
-
-#define RECORD "record.json"
+#include "fs/protocol/csi_folder.h"
 
 // The specification allows 128 bytes for a name, and for an ID.
 enum { NAME_BYTES_MAX = 128, KEY_BYTES_MAX = 80, RECORD_VERSION = 1, NS_PER_S = 1000000000 };
@@ -71,7 +70,7 @@ void csi_claim_init(struct csi_claim *claim, struct csi_volume *volume, const ch
                                 .key = key,
                                 .path = csi_text("%s/%s", folder, key),
                                 .directory = -1,
-                                .record.source = ""};
+                                .record = {.source = "", .namespace = "", .name = ""}};
 }
 
 // Kubernetes would take a second spelling of an ID for another claim.
@@ -91,7 +90,7 @@ bool csi_claim_parse(struct csi_claim *claim, const char *folder, const char *id
 bool csi_record_read(int directory, struct csi_record *record)
 {
     char bytes[4096];
-    CLEANUP_CLOSE int file = openat(directory, RECORD, O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int file = openat(directory, CSI_RECORD, O_RDONLY | O_CLOEXEC);
     ssize_t length = file >= 0 ? read(file, bytes, sizeof(bytes)) : -1;
     if (length < 0)
         return false;
@@ -99,7 +98,9 @@ bool csi_record_read(int directory, struct csi_record *record)
     *record = (struct csi_record){.size_bytes = json_number(stored, "size_bytes"),
                                   .created_ns = json_number(stored, "created_ns"),
                                   .project = (uint32_t)json_number(stored, "project"),
-                                  .source = json_text(stored, "source")};
+                                  .source = json_text(stored, "source"),
+                                  .namespace = json_text(stored, "namespace"),
+                                  .name = json_text(stored, "name")};
     while (record->kind < CSI_KIND_COUNT &&
            strcmp(csi_kind_name(record->kind), json_text(stored, "kind")) != 0)
         record->kind++;
@@ -117,11 +118,13 @@ bool csi_claim_write(const struct csi_claim *claim, struct text *why)
     json_add_number(stored, "created_ns", claim->record.created_ns);
     json_add_number(stored, "project", claim->record.project);
     json_add_text(stored, "source", claim->record.source);
-    struct draft_content content = {.mode = 0600, .temporary = RECORD ".new"};
+    json_add_text(stored, "namespace", claim->record.namespace);
+    json_add_text(stored, "name", claim->record.name);
+    struct draft_content content = {.mode = 0600, .temporary = CSI_RECORD ".new"};
     content.bytes = json_record_encode(stored, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
-    int result = draft_replace(claim->directory, RECORD, &content);
-    return full_volume_settle(claim->directory, RECORD, stored, result) == 0 ||
-           csi_fail_errno(why, "cannot write %s/" RECORD, claim->path);
+    int result = draft_replace(claim->directory, CSI_RECORD, &content);
+    return full_volume_settle(claim->directory, CSI_RECORD, stored, result) == 0 ||
+           csi_fail_errno(why, "cannot write %s/" CSI_RECORD, claim->path);
 }
 
 bool csi_claim_read(struct csi_claim *claim, short lock, struct text *why)
@@ -138,8 +141,9 @@ bool csi_claim_read(struct csi_claim *claim, short lock, struct text *why)
         return true;
     return errno == EBADMSG || errno == ENOENT
                ? csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
-                          "%s/" RECORD " is missing, damaged, or of a later release", claim->path)
-               : csi_fail_errno(why, "cannot read %s/" RECORD, claim->path);
+                          "%s/" CSI_RECORD " is missing, damaged, or of a later release",
+                          claim->path)
+               : csi_fail_errno(why, "cannot read %s/" CSI_RECORD, claim->path);
 }
 
 bool csi_claim_open(struct csi_claim *claim, short lock, struct text *why)

@@ -16,8 +16,9 @@ struct csi_record {
     enum csi_kind kind;
     uint64_t size_bytes; // a disk's file gets it from the host that owns the disk
     uint64_t created_ns;
-    uint32_t project;   // of a directory claim; else 0
-    const char *source; // the `path` of what it is a clone of, or ""
+    uint32_t project;             // of a directory claim; else 0
+    const char *source;           // the `path` of what it is a clone of, or ""
+    const char *namespace, *name; // in Kubernetes; "" if its sidecar did not say
 };
 
 struct csi_claim {

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 enum { BLOCK_BYTES = 4096, MEBIBYTE = 1 << 20, DEFAULT_BYTES = 1 << 30 };
+enum { NAMESPACE_BYTES_MAX = 63, NAME_BYTES_MAX = 253 };
 
 #define SIDECAR_PREFIX "csi.storage.k8s.io/"
 
@@ -32,17 +33,35 @@ static bool read_flag(const char *value, bool *flag, struct text *why)
                     "the parameter 'migratable' must be true or false, not '%s'", value);
 }
 
+static bool is_metadata(const char *key, const char *what)
+{
+    return strcmp(key, csi_text(SIDECAR_PREFIX "pvc/%s", what)) == 0 ||
+           strcmp(key, csi_text(SIDECAR_PREFIX "volumesnapshot/%s", what)) == 0;
+}
+
+static bool read_name(const char *value, size_t length_max, const char **name, struct text *why)
+{
+    size_t length = strspn(value, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+    *name = value;
+    return (value[length] == '\0' && length <= length_max) ||
+           csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT, "'%.300s' is no name of Kubernetes", value);
+}
+
 bool csi_wish_read_class(Pair *const *parameters, size_t count, struct csi_class *class,
                          struct text *why)
 {
     bool is_valid = true;
-    *class = (struct csi_class){.volume = NULL};
+    *class = (struct csi_class){.namespace = "", .name = ""};
     for (size_t i = 0; i < count && is_valid; i++) {
         const char *key = parameters[i]->key, *value = trimmed(parameters[i]->value);
         if (strcasecmp(key, "volume") == 0)
             class->volume = *value != '\0' ? value : NULL;
         else if (strcasecmp(key, "migratable") == 0)
             is_valid = read_flag(value, &class->is_migratable, why);
+        else if (is_metadata(key, "namespace"))
+            is_valid = read_name(value, NAMESPACE_BYTES_MAX, &class->namespace, why);
+        else if (is_metadata(key, "name"))
+            is_valid = read_name(value, NAME_BYTES_MAX, &class->name, why);
         // The provisioner has put the older fsType into the capabilities.
         else if (strcasecmp(key, "fstype") != 0 &&
                  strncmp(key, SIDECAR_PREFIX, strlen(SIDECAR_PREFIX)) != 0)

@@ -9,6 +9,7 @@
 struct csi_class {
     const char *volume; // NULL: none is named
     bool is_migratable;
+    const char *namespace, *name; // of the claim or snapshot, which the sidecar adds; else ""
 };
 
 bool csi_wish_read_class(Pair *const *parameters, size_t count, struct csi_class *class,

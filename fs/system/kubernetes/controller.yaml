@@ -40,6 +40,7 @@ spec:
             - --timeout=2m
             - --worker-threads=16
             - --immediate-topology=false # it would demand the volumes of a random node
+            - --extra-create-metadata
             - --enable-capacity
             - --capacity-ownerref-level=2
           env:
@@ -53,7 +54,7 @@ spec:
           volumeMounts: *socket
         - name: snapshotter
           image: registry.k8s.io/sig-storage/csi-snapshotter:v8.4.0
-          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=2m]
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=2m, --extra-create-metadata]
           securityContext: *confined
           volumeMounts: *socket
         - name: resizer

@@ -180,6 +180,11 @@ static void add_disks(const struct scrape *scrape)
             text_add(&name, " (inode %llu)", json_number(row, "inode"));
         json_object_object_add(seen, name.bytes, NULL);
         add_io(scrape, &of, name.bytes, row);
+        if (*json_text(row, "claim") != '\0')
+            metrics_add(scrape->metrics, VOLUME_METRIC_DISK_CLAIM,
+                        METRIC_LABELS("volume", scrape->volume, "file", name.bytes, "claim",
+                                      json_text(row, "claim")),
+                        1);
     }
     json_object_put(seen);
     add(scrape, VOLUME_METRIC_DISKS_OMITTED, json_number(scrape->stats, "disks_omitted"));

@@ -73,6 +73,8 @@ static void add_disks(struct json_object *rows, struct json_object *node, const 
         json_add_text(row, "file", path.bytes);
         json_add_text(row, "exported_as", file);
         add_lunvm_name(row, export);
+        if (*json_text(export, "claim") != '\0')
+            json_add_text(row, "claim", json_text(export, "claim"));
     }
 }
 

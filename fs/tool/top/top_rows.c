@@ -166,7 +166,7 @@ static void add_disks(struct json_object *rows, const struct span *span)
         } else if (is_disk(span, holder)) {
             row = add_row(rows, TOP_DISKS, span);
             set_file(row, holder);
-            copy(row, "vm", holder, "vm");
+            copy(row, "vm", holder, is(holder, "claim", "") ? "vm" : "claim");
             set_device(row, span, counters_of_disk(span->old_stats, holder), counters);
             json_object_object_add(listed, json_text(counters, "file"), json_object_get(row));
         }

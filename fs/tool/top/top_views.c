@@ -54,7 +54,7 @@ const struct top_view top_views[TOP_VIEW_COUNT] = {
     }},
     [TOP_DISKS] = {"disks", "Disks", "No disk is exported or locked by QEMU.", 0, {
         {"file", "FILE", TOP_PATH, 9, "The image; only exported ones have I/O figures"},
-        {"vm", "VM", TOP_TEXT, 5, "The VM that uses it"},
+        {"vm", "VM", TOP_TEXT, 5, "The VM that uses it, or its claim in Kubernetes"},
         NODE_COLUMN("Host that serves it"),
         RATE_COLUMNS,
         DETAIL_COLUMNS,

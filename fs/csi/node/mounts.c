@@ -134,13 +134,15 @@ static bool attach(int mount, const char *path, struct text *why)
            csi_fail_errno(why, "cannot mount at %s", path);
 }
 
-// A clone has the UUID of its source, which XFS refuses by default.
+// A clone has the UUID of its source, which XFS refuses by default. The options of a class come
+// last, so `nodiscard` there wins.
 static bool configure(int system, const char *device, enum csi_kind kind, const Mounting *options,
                       struct text *why)
 {
     CLEANUP_PATHS struct paths words = {.count = 0};
     paths_add(&words, csi_text("source=%s", device));
     paths_add(&words, kind == CSI_XFS ? "nouuid" : "errors=remount-ro");
+    paths_add(&words, "discard");
     split_options(options, &words);
     for (size_t i = 0; i < words.count; i++) {
         char *value = words.each[i];

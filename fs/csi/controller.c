@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fs/csi/store/content.h"
+#include "fs/csi/store/overcommit.h"
 #include "fs/csi/store/wish.h"
 #include "fs/csi/store/work.h"
 
@@ -88,6 +89,7 @@ static bool create_new(struct creation *c)
     struct csi_record *record = &c->claim.record;
     record->namespace = c->class.namespace;
     record->name = c->class.name;
+    record->overcommit_percent = c->class.overcommit_percent;
     if (c->source != NULL) {
         if (!csi_claim_open(c->source, F_RDLCK, c->why))
             return false;
@@ -97,6 +99,7 @@ static bool create_new(struct creation *c)
     return csi_wish_choose_kind(c->request, &c->class,
                                 c->source != NULL ? &c->source->record : NULL, record, c->why) &&
            csi_wish_choose_size(c->request->capacity_range, record, c->why) &&
+           csi_overcommit_check(&c->claim, 0, c->why) &&
            csi_work_create(&c->claim, c->source, c->why);
 }
 
@@ -146,7 +149,7 @@ bool csi_controller_create_snapshot(const struct csi_call *call)
     if (key == NULL ||
         !csi_wish_read_class(request->parameters, request->n_parameters, &class, call->why))
         return false;
-    if (class.volume != NULL || class.is_migratable)
+    if (class.volume != NULL || class.is_migratable || class.overcommit_percent != 0)
         return csi_fail(call->why, GRPC_STATUS_INVALID_ARGUMENT,
                         "a snapshot class has no parameters");
     if (!csi_claim_parse(&source, CSI_CLAIMS, request->source_volume_id, call->why) ||
@@ -198,9 +201,11 @@ bool csi_controller_grow(const struct csi_call *call)
         return csi_fail(call->why, GRPC_STATUS_INVALID_ARGUMENT,
                         "the request has no capacity range");
     if (!csi_claim_parse(&claim, CSI_CLAIMS, request->volume_id, call->why) ||
-        !csi_claim_open(&claim, F_WRLCK, call->why) ||
-        !csi_wish_choose_size(request->capacity_range, record, call->why) ||
-        !csi_claim_write(&claim, call->why))
+        !csi_claim_open(&claim, F_WRLCK, call->why))
+        return false;
+    uint64_t old_bytes = record->size_bytes;
+    if (!csi_wish_choose_size(request->capacity_range, record, call->why) ||
+        !csi_overcommit_check(&claim, old_bytes, call->why) || !csi_claim_write(&claim, call->why))
         return false;
     growth->capacity_bytes = (int64_t)record->size_bytes;
     growth->node_expansion_required = record->kind != CSI_DIRECTORY;

@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/csi/controller.h"
+#include "fs/csi/store/overcommit.h"
 #include "fs/csi/store/wish.h"
 
 bool csi_controller_validate(const struct csi_call *call)
@@ -43,7 +45,7 @@ bool csi_controller_capacity(const struct csi_call *call)
     Capacity *capacity = call->reply;
     struct csi_class class;
     struct csi_volume volume;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, room = CSI_BYTES_MAX;
     if (!csi_wish_read_class(request->parameters, request->n_parameters, &class, call->why) ||
         !csi_volume_choose(&volume, class.volume, call->why)) {
         capacity->maximum_volume_size = csi_number(CSI_BYTES_MAX);
@@ -54,8 +56,13 @@ bool csi_controller_capacity(const struct csi_call *call)
         (!csi_volume_open(&volume, call->why) ||
          !csi_volume_free_bytes(&volume, &bytes, call->why)))
         return false;
+    if (bytes > 0 && class.overcommit_percent != 0) {
+        if (!csi_overcommit_room(&volume, class.overcommit_percent, &room, call->why))
+            return false;
+        bytes = MIN(bytes, room);
+    }
     capacity->available_capacity = (int64_t)bytes;
-    capacity->maximum_volume_size = csi_number(bytes > 0 ? CSI_BYTES_MAX : 0);
+    capacity->maximum_volume_size = csi_number(bytes > 0 ? (int64_t)MIN(room, CSI_BYTES_MAX) : 0);
     return true;
 }
 

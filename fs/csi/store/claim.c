@@ -100,7 +100,9 @@ bool csi_record_read(int directory, struct csi_record *record)
                                   .project = (uint32_t)json_number(stored, "project"),
                                   .source = json_text(stored, "source"),
                                   .namespace = json_text(stored, "namespace"),
-                                  .name = json_text(stored, "name")};
+                                  .name = json_text(stored, "name"),
+                                  .overcommit_percent =
+                                      (uint32_t)json_number(stored, "overcommit_percent")};
     while (record->kind < CSI_KIND_COUNT &&
            strcmp(csi_kind_name(record->kind), json_text(stored, "kind")) != 0)
         record->kind++;
@@ -120,6 +122,7 @@ bool csi_claim_write(const struct csi_claim *claim, struct text *why)
     json_add_text(stored, "source", claim->record.source);
     json_add_text(stored, "namespace", claim->record.namespace);
     json_add_text(stored, "name", claim->record.name);
+    json_add_number(stored, "overcommit_percent", claim->record.overcommit_percent);
     struct draft_content content = {.mode = 0600, .temporary = CSI_RECORD ".new"};
     content.bytes = json_record_encode(stored, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     int result = draft_replace(claim->directory, CSI_RECORD, &content);

@@ -19,6 +19,7 @@ struct csi_record {
     uint32_t project;             // of a directory claim; else 0
     const char *source;           // the `path` of what it is a clone of, or ""
     const char *namespace, *name; // in Kubernetes; "" if its sidecar did not say
+    uint32_t overcommit_percent;  // of its class; 0: no limit
 };
 
 struct csi_claim {

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -33,6 +34,18 @@ static bool read_flag(const char *value, bool *flag, struct text *why)
                     "the parameter 'migratable' must be true or false, not '%s'", value);
 }
 
+static bool read_ratio(const char *value, uint32_t *percent, struct text *why)
+{
+    char *end;
+    double ratio = strtod(value, &end);
+    if (*end != '\0' || !(ratio >= 0.01 && ratio <= 1000))
+        return csi_fail(
+            why, GRPC_STATUS_INVALID_ARGUMENT,
+            "the parameter 'overcommit' must be a number from 0.01 to 1000, not '%.40s'", value);
+    *percent = (uint32_t)(ratio * 100 + 0.5);
+    return true;
+}
+
 static bool is_metadata(const char *key, const char *what)
 {
     return strcmp(key, csi_text(SIDECAR_PREFIX "pvc/%s", what)) == 0 ||
@@ -58,6 +71,8 @@ bool csi_wish_read_class(Pair *const *parameters, size_t count, struct csi_class
             class->volume = *value != '\0' ? value : NULL;
         else if (strcasecmp(key, "migratable") == 0)
             is_valid = read_flag(value, &class->is_migratable, why);
+        else if (strcasecmp(key, "overcommit") == 0)
+            is_valid = read_ratio(value, &class->overcommit_percent, why);
         else if (is_metadata(key, "namespace"))
             is_valid = read_name(value, NAMESPACE_BYTES_MAX, &class->namespace, why);
         else if (is_metadata(key, "name"))
@@ -65,9 +80,10 @@ bool csi_wish_read_class(Pair *const *parameters, size_t count, struct csi_class
         // The provisioner has put the older fsType into the capabilities.
         else if (strcasecmp(key, "fstype") != 0 &&
                  strncmp(key, SIDECAR_PREFIX, strlen(SIDECAR_PREFIX)) != 0)
-            is_valid =
-                csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT,
-                         "unknown parameter '%.200s'; there are 'volume' and 'migratable'", key);
+            is_valid = csi_fail(
+                why, GRPC_STATUS_INVALID_ARGUMENT,
+                "unknown parameter '%.200s'; there are 'volume', 'migratable' and 'overcommit'",
+                key);
     }
     return is_valid;
 }

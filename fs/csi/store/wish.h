@@ -9,6 +9,7 @@
 struct csi_class {
     const char *volume; // NULL: none is named
     bool is_migratable;
+    uint32_t overcommit_percent;  // 0: no limit
     const char *namespace, *name; // of the claim or snapshot, which the sidecar adds; else ""
 };
 

@@ -218,14 +218,18 @@ int status_export_set(struct exports *exports, struct json_object *arguments,
 {
     uint64_t inode;
     struct export_tuning tuning = {.requests_per_s = take_limit(arguments, "requests_per_s"),
-                                   .bytes_per_s = take_limit(arguments, "bytes_per_s")};
+                                   .bytes_per_s = take_limit(arguments, "bytes_per_s"),
+                                   .give_up_ms = json_number(arguments, "give_up_ms")};
     bool sets_limits =
         tuning.requests_per_s != EXPORT_LIMIT_KEPT || tuning.bytes_per_s != EXPORT_LIMIT_KEPT;
     if (!status_export_take_inode(arguments, &inode, why) ||
         !status_export_take_shares(arguments, &tuning.shares, why))
         return -EINVAL;
+    *why = "invalid give_up_ms: the limit is 60000";
+    if (tuning.give_up_ms > 60000)
+        return -EINVAL;
     *why = "missing argument: shares, requests_per_s or bytes_per_s";
-    if (tuning.shares == 0 && !sets_limits)
+    if (tuning.shares == 0 && !sets_limits && tuning.give_up_ms == 0)
         return -EINVAL;
     if (sets_limits)
         json_add_flag(result, "limits_set", true);

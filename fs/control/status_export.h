@@ -12,7 +12,8 @@
 //                                                             "only_ownership"
 //   export-resize {"inode": 8241, "size_bytes": 21474836480}  the file and the disk grow
 //   export-set    {"inode": 8241, "shares": 2000}             also "socket", to choose one export,
-//                                                             "requests_per_s" and "bytes_per_s"
+//                                                             "requests_per_s", "bytes_per_s" and
+//                                                             "give_up_ms"
 //   export-await  {"inode": 8241}                             its VM will arrive on the mount
 //   export-release {"inode": 8241}                            ends an ownership without an export,
 //                                                             or the offer with "generation"

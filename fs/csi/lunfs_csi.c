@@ -66,6 +66,13 @@ static void *ask_self(const struct csi_driver *driver, const char *method,
     return message;
 }
 
+// Either command serves the calls of a node.
+static void wait_for_next_look(const struct csi_driver *driver)
+{
+    nothing__free_unpacked(ask_self(driver, CSI_FREE_STUCK, &nothing__descriptor), NULL);
+    sleep(LOOK_S);
+}
+
 // --- on a node -----------------------------------------------------------------------------------
 
 // A label that returns is new too: kubelet may have started while its volume was not mounted.
@@ -102,7 +109,7 @@ static int run_node(const struct cli_call *call)
     int exit_code = start(call, &driver, hidden);
     if (exit_code != EXIT_SUCCESS)
         return exit_code;
-    for (;; sleep(LOOK_S)) {
+    for (;; wait_for_next_look(&driver)) {
         if ((has_new_label(&driver, &labels) || access(registration, F_OK) != 0) &&
             ((unlink(registration) != 0 && errno != ENOENT) || link(hidden, registration) != 0)) {
             csi_log("cannot create %s: %s", registration, strerror(errno));
@@ -137,7 +144,7 @@ static int run_controller(const struct cli_call *call)
     int exit_code = start(call, &driver, NULL);
     if (exit_code != EXIT_SUCCESS)
         return exit_code;
-    for (;; sleep(LOOK_S)) {
+    for (;; wait_for_next_look(&driver)) {
         Readiness *readiness = ask_self(&driver, CSI_PROBE, &readiness__descriptor);
         if (readiness != NULL && readiness->ready->value != 0)
             alarm((unsigned)(patience_ms / 1000));

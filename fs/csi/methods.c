@@ -144,5 +144,6 @@ const struct csi_method csi_methods[] = {
     {OF_NODE "NodeUnpublishVolume", TYPES(unpublish_request, nothing), csi_node_unpublish},
     {OF_NODE "NodeExpandVolume", TYPES(node_grow_request, growth), csi_node_grow},
     {OF_NODE "NodeGetVolumeStats", TYPES(stats_request, stats), csi_node_stats},
+    {CSI_FREE_STUCK, TYPES(nothing, nothing), csi_node_free_stuck},
     {.name = NULL},
 };

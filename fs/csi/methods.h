@@ -4,7 +4,8 @@
 
 #include "fs/csi/rpc/call.h"
 
-#define CSI_PROBE     "/csi.v1.Identity/Probe"
-#define CSI_NODE_INFO "/csi.v1.Node/NodeGetInfo"
+#define CSI_PROBE      "/csi.v1.Identity/Probe"
+#define CSI_NODE_INFO  "/csi.v1.Node/NodeGetInfo"
+#define CSI_FREE_STUCK "/lunfs.Driver/FreeStuck"
 
 extern const struct csi_method csi_methods[];

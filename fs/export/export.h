@@ -223,6 +223,7 @@ struct exports_io_control exports_io_control(const struct exports *exports);
 struct export_tuning {
     uint64_t shares;                      // 0: as before
     uint64_t requests_per_s, bytes_per_s; // EXPORT_LIMIT_KEPT: as before
+    uint64_t give_up_ms;                  // of export_space_give_up; 0: not
 };
 #define EXPORT_LIMIT_KEPT UINT64_MAX
 // Of the export at `socket`, or of all the disk's exports if that is NULL. -ENOENT.

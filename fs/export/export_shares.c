@@ -140,6 +140,8 @@ void exports_set_io_threshold(struct exports *exports, uint32_t threshold_ms)
 static int tune(struct export *export, const struct export_tuning *tuning)
 {
     struct export_options *options = &export->options;
+    if (tuning->give_up_ms != 0)
+        export_space_give_up(&export->served.disk.space, tuning->give_up_ms);
     if (tuning->shares != 0)
         options->shares = tuning->shares;
     if (tuning->requests_per_s != EXPORT_LIMIT_KEPT)

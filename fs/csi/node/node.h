@@ -11,3 +11,5 @@ bool csi_node_publish(const struct csi_call *call);
 bool csi_node_unpublish(const struct csi_call *call);
 bool csi_node_grow(const struct csi_call *call);
 bool csi_node_stats(const struct csi_call *call);
+// No call of CSI: the driver makes it every few seconds.
+bool csi_node_free_stuck(const struct csi_call *call);

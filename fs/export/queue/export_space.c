@@ -57,17 +57,29 @@ static void note_waiting(struct export_request *request)
     tell(request->disk);
 }
 
+static bool is_given_up(const struct export_space *space)
+{
+    uint64_t until_ms = atomic_load(&space->fails_until_ms);
+    return until_ms != 0 && clock_now_ms(CLOCK_MONOTONIC) < until_ms;
+}
+
+void export_space_give_up(struct export_space *space, uint64_t duration_ms)
+{
+    atomic_store(&space->fails_until_ms, clock_now_ms(CLOCK_MONOTONIC) + duration_ms);
+}
+
 bool export_space_is_awaited(const struct export_request *request)
 {
-    return atomic_load(&request->disk->space.is_waited_for) ||
-           atomic_load(&request->sender) == EXPORT_SENDER_CACHE;
+    return !is_given_up(&request->disk->space) &&
+           (atomic_load(&request->disk->space.is_waited_for) ||
+            atomic_load(&request->sender) == EXPORT_SENDER_CACHE);
 }
 
 bool export_space_wait(struct export_request *request)
 {
     struct export_queue *queue = request->queue;
     bool is_awaited = export_space_is_awaited(request);
-    if (queue->ring.problem != NULL ||
+    if (queue->ring.problem != NULL || is_given_up(&request->disk->space) ||
         (!is_awaited && atomic_load(&request->sender) != EXPORT_SENDER_UNKNOWN))
         return false;
     note_waiting(request);

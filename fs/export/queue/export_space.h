@@ -28,6 +28,7 @@ enum export_sender {
 struct export_space {
     bool is_of_lun;                   // a thin LUN's, which tells lanes that it has none
     atomic_bool is_waited_for;        // false: requests of programs fail, also waiting ones
+    _Atomic uint64_t fails_until_ms;  // of CLOCK_MONOTONIC: until then all fail, cached ones too
     atomic_uint waiting_count;        // requests, of all queues
     _Atomic uint64_t waiting_since_s; // of CLOCK_REALTIME: when the first of these began to
     // The first one has begun to wait, or the last one waits no more. May be NULL.
@@ -39,6 +40,8 @@ void export_space_init(struct export_queue *queue);
 bool export_space_is_missing(int64_t error);
 // Any thread. Whether the request waits until there is space, however long that takes.
 bool export_space_is_awaited(const struct export_request *request);
+// Any thread. For so long, each write that finds no space fails, also one that waits (rule 162).
+void export_space_give_up(struct export_space *space, uint64_t duration_ms);
 // The core has found no space for the request: true when it is kept, and tried again later.
 bool export_space_wait(struct export_request *request);
 // The first waiting request is tried without the usual pause.

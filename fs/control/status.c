@@ -295,6 +295,8 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
     json_add_flag(result, "is_unadopted", own_lun_is_unadopted(source->own_lun));
     add_lost_data(source, result);
     json_object_object_add(result, "nodes", nodes);
+    if (source->fuse != NULL)
+        fuse_server_report_budgets(source->fuse, json_add_array(result, "claims_at_limit"));
     fenced_json_add(result, status.fenced, status.fenced_count);
     json_object_object_add(result, "why", lines_of(status.why));
     status_freeze_add(result, source->volume);

@@ -6,11 +6,13 @@
 
 #include "base/hash_limit.h"
 #include "base/memory.h"
+#include "fs/fuse/fuse_budgets.h"
 #include "fs/fuse/fuse_state.h"
 
 struct entry {
     LIST_ENTRY(entry) link;
     struct fuse_lock_record *record;
+    uint32_t project;
 };
 
 LIST_HEAD(entries, entry);
@@ -23,6 +25,7 @@ struct locked_inode {
 
 struct fuse_held_locks {
     struct fuse_state *state;
+    struct fuse_budgets *budgets;
     struct locked_inode *by_number;
     struct entries unused; // records below state->lock_count
 };
@@ -43,11 +46,13 @@ static void enter(struct fuse_held_locks *held, struct entry *entry)
         HASH_ADD(hh, held->by_number, number, sizeof(inode->number), inode);
     }
     LIST_INSERT_HEAD(&inode->entries, entry, link);
+    fuse_budgets_count(held->budgets, FUSE_BUDGET_LOCKS, entry->project, 1);
 }
 
 static void drop(struct fuse_held_locks *held, struct entry *entry)
 {
     atomic_store(&entry->record->is_used, 0);
+    fuse_budgets_count(held->budgets, FUSE_BUDGET_LOCKS, entry->project, -1);
     LIST_REMOVE(entry, link);
     LIST_INSERT_HEAD(&held->unused, entry, link);
 }
@@ -72,7 +77,8 @@ static struct entry *take_unused(struct fuse_held_locks *held)
     return entry;
 }
 
-static const struct entry *store(struct fuse_held_locks *held, const struct range_lock *lock)
+static const struct entry *store(struct fuse_held_locks *held, const struct range_lock *lock,
+                                 uint32_t project)
 {
     struct entry *entry = take_unused(held);
     if (entry == NULL) {
@@ -82,6 +88,7 @@ static const struct entry *store(struct fuse_held_locks *held, const struct rang
         return NULL;
     }
     struct fuse_lock_record *record = entry->record;
+    entry->project = project;
     record->pid = lock->pid;
     record->inode = lock->inode;
     record->owner = lock->owner;
@@ -116,7 +123,7 @@ static void cut(struct fuse_held_locks *held, struct entry *entry, const struct 
     if (keeps_head && keeps_tail) {
         struct range_lock tail = lock_of(record);
         tail.start = range->end + 1;
-        store(held, &tail);
+        store(held, &tail, entry->project);
     }
     if (keeps_head)
         record->end = range->start - 1;
@@ -143,9 +150,25 @@ static void remove_others(struct fuse_held_locks *held, const struct range_lock 
     forget_if_unlocked(held, inode);
 }
 
-void fuse_held_locks_add(struct fuse_held_locks *held, const struct range_lock *lock)
+void fuse_held_locks_add(struct fuse_held_locks *held, const struct range_lock *lock,
+                         uint32_t project)
 {
-    remove_others(held, lock, store(held, lock));
+    remove_others(held, lock, store(held, lock, project));
+}
+
+bool fuse_held_locks_would_split(const struct fuse_held_locks *held, const struct range_lock *range)
+{
+    const struct locked_inode *inode = find(held, range->inode);
+    const struct entry *entry;
+    if (inode == NULL)
+        return false;
+    LIST_FOREACH (entry, &inode->entries, link) {
+        const struct fuse_lock_record *record = entry->record;
+        if (record->owner == range->owner && record->space == range->space &&
+            record->start < range->start && record->end > range->end)
+            return true;
+    }
+    return false;
 }
 
 void fuse_held_locks_remove(struct fuse_held_locks *held, const struct range_lock *range)
@@ -183,10 +206,11 @@ bool fuse_held_locks_visit(struct fuse_held_locks *held, uint64_t number,
     return true;
 }
 
-struct fuse_held_locks *fuse_held_locks_new(struct fuse_state *state)
+struct fuse_held_locks *fuse_held_locks_new(struct fuse_state *state, struct fuse_budgets *budgets)
 {
     struct fuse_held_locks *held = memory_new(sizeof(*held));
     held->state = state;
+    held->budgets = budgets;
     for (uint32_t i = 0; i < fuse_state_count(&state->lock_count, FUSE_STATE_LOCKS); i++) {
         struct entry *entry = memory_new(sizeof(*entry));
         entry->record = &state->locks[i];

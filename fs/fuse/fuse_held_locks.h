@@ -10,16 +10,21 @@
 
 #include "fs/locks/range_locks.h"
 
+struct fuse_budgets;
 struct fuse_held_locks;
 struct fuse_state;
 
-// Indexes the records that the state has already.
-struct fuse_held_locks *fuse_held_locks_new(struct fuse_state *state);
+// Indexes the records that the state has already. They count for no claim.
+struct fuse_held_locks *fuse_held_locks_new(struct fuse_state *state, struct fuse_budgets *budgets);
 // The records stay.
 void fuse_held_locks_free(struct fuse_held_locks *held);
 
 // If the table is full, the file's record gets has_unrecorded_locks.
-void fuse_held_locks_add(struct fuse_held_locks *held, const struct range_lock *lock);
+void fuse_held_locks_add(struct fuse_held_locks *held, const struct range_lock *lock,
+                         uint32_t project);
+// Whether removing the range would make two locks of one.
+bool fuse_held_locks_would_split(const struct fuse_held_locks *held,
+                                 const struct range_lock *range);
 // Removes the range from the locks of this owner and space.
 void fuse_held_locks_remove(struct fuse_held_locks *held, const struct range_lock *range);
 void fuse_held_locks_remove_handle(struct fuse_held_locks *held, uint64_t inode, uint64_t handle);

@@ -210,7 +210,8 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     server->config.descriptor = -1;
     server->volume = volume;
     server->state = config->state->state;
-    server->held_locks = fuse_held_locks_new(server->state);
+    server->budgets = fuse_budgets_new(volume, (uint32_t[]){FUSE_HANDLES_MAX, FUSE_STATE_LOCKS});
+    server->held_locks = fuse_held_locks_new(server->state, server->budgets);
     fuse_deadlines_init(server);
     server->sweep_timer.fire = fuse_handles_sweep_timer;
     pthread_mutex_init(&server->readers_mutex, NULL);
@@ -271,6 +272,7 @@ static void server_deinit(struct fuse_server *server)
     sem_destroy(&server->reader_unparked);
     fuse_async_free(server->async);
     fuse_held_locks_free(server->held_locks);
+    fuse_budgets_free(server->budgets);
     free(server->handle_table);
     fuse_server_locks_deinit(server);
     fuse_remains_deinit(&server->remains);
@@ -378,6 +380,11 @@ void fuse_server_add_lane_counters(const struct lane_counters *lane,
     sum->lane_read_bytes += get(&lane->read_bytes);
     sum->lane_write_bytes += get(&lane->written_bytes);
     sum->lane_errors += get(&lane->errors);
+}
+
+void fuse_server_report_budgets(const struct fuse_server *server, struct json_object *rows)
+{
+    fuse_budgets_report(server->budgets, rows);
 }
 
 void fuse_server_counters(const struct fuse_server *server, struct fuse_server_counters *out)

@@ -70,6 +70,10 @@ bool fuse_server_is_cloning(const struct fuse_server *server);
 // Number of the connection below /sys/fs/fuse/connections.
 uint32_t fuse_server_connection(const struct fuse_server *server);
 
+// Core thread. Appends the claims that are at a limit (fuse_budgets.h) to a JSON array.
+struct json_object;
+void fuse_server_report_budgets(const struct fuse_server *server, struct json_object *rows);
+
 struct fuse_server_counters {
     uint64_t requests;                // all that were read from the kernel
     uint64_t lane_reads, lane_writes; // served without the core (I5)

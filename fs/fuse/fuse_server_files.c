@@ -81,9 +81,9 @@ static int run_open(struct fuse_request *request)
     struct open_file *file;
     struct holder_mark mark = {0};
     int flags = request->in.make.flags;
-    if (fuse_handles_are_exhausted(request->server))
-        return -ENFILE;
-    int result = operation_open(request->server->volume, fuse_request_inode(request),
+    int result = fuse_handles_admit(request);
+    if (result == 0)
+        result = operation_open(request->server->volume, fuse_request_inode(request),
                                 flags & ~O_TRUNC, &file);
     if (result == 0)
         result = check_opened(request, file, &mark);
@@ -120,8 +120,9 @@ static int run_create(struct fuse_request *request)
 {
     struct open_file *file = NULL;
     int flags = request->in.make.flags;
-    int result =
-        fuse_handles_are_exhausted(request->server) ? -ENFILE : create_file(request, &file);
+    int result = fuse_handles_admit(request);
+    if (result == 0)
+        result = create_file(request, &file);
     if (result != 0)
         return result;
     request->handle = fuse_handle_new(request, file, flags);

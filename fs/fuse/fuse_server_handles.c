@@ -21,9 +21,6 @@
 
 static const uint64_t sweep_period_ns = 500000000;
 
-// Requests that are under way may each open a file after the check.
-enum { FILES_RESERVE = 65536 };
-
 enum { SWEEP_HANDLES_PER_TURN = 4096 };
 
 static bool is_writable(const struct fuse_handle *handle)
@@ -283,14 +280,25 @@ struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
     LIST_INSERT_HEAD(&server->handle_buckets[fuse_handle_bucket(handle->inode)], handle,
                      bucket_link);
     atomic_fetch_add_explicit(&server->handle_count, 1, memory_order_relaxed);
+    fuse_budgets_count(server->budgets, FUSE_BUDGET_FILES, handle->project, 1);
     if (is_writable(handle))
         arm_sweep(server);
     return handle;
 }
 
-bool fuse_handles_are_exhausted(const struct fuse_server *server)
+int fuse_handles_admit(struct fuse_request *request)
 {
-    return atomic_load(&server->handle_count) >= FUSE_STATE_FILES - FILES_RESERVE;
+    struct fuse_server *server = request->server;
+    struct attributes of = {.project = 0};
+    int result = fuse_budgets_are_tight(server->budgets, FUSE_BUDGET_FILES)
+                     ? operation_get_attributes(server->volume, fuse_request_inode(request), &of)
+                     : 0;
+    if (result != 0)
+        return result;
+    if (!fuse_budgets_is_spent(server->budgets, FUSE_BUDGET_FILES, of.project))
+        return atomic_load(&server->handle_count) < FUSE_HANDLES_MAX ? 0 : -ENFILE;
+    fuse_budgets_note_refusal(server->budgets, FUSE_BUDGET_FILES, of.project);
+    return -ENFILE;
 }
 
 static struct fuse_file_record *record_new(struct fuse_request *request, int flags)
@@ -350,6 +358,7 @@ static void unlist(struct fuse_server *server, struct fuse_handle *handle)
     LIST_REMOVE(handle, link);
     LIST_REMOVE(handle, bucket_link);
     atomic_fetch_sub_explicit(&server->handle_count, 1, memory_order_relaxed);
+    fuse_budgets_count(server->budgets, FUSE_BUDGET_FILES, handle->project, -1);
 }
 
 static void free_record(struct fuse_server *server, struct fuse_file_record *record)

@@ -312,9 +312,23 @@ static void prepare_unlock(const struct fuse_request *request)
         fuse_server_commit_for_others(request->server);
 }
 
+static bool exceeds_budget(const struct fuse_request *request)
+{
+    struct fuse_server *server = request->server;
+    uint32_t project = request->handle->project;
+    if (!fuse_budgets_is_spent(server->budgets, FUSE_BUDGET_LOCKS, project) ||
+        (request->in.lock.unlocks &&
+         !fuse_held_locks_would_split(server->held_locks, &request->in.lock.lock)))
+        return false;
+    fuse_budgets_note_refusal(server->budgets, FUSE_BUDGET_LOCKS, project);
+    return true;
+}
+
 static int run_set_lock(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
+    if (exceeds_budget(request))
+        return -ENOLCK;
     if (request->in.lock.unlocks || !request->in.lock.lock.is_exclusive)
         prepare_unlock(request);
     if (request->in.lock.unlocks) {
@@ -335,7 +349,8 @@ static int run_set_lock(struct fuse_request *request)
         return result;
     if (request->slot != NULL) {
         request->slot->progress.has_changed = 1;
-        fuse_held_locks_add(request->server->held_locks, &request->in.lock.lock);
+        fuse_held_locks_add(request->server->held_locks, &request->in.lock.lock,
+                            request->handle->project);
     }
     return fuse_handle_note_lock(request->server, request->handle, &request->in.lock.lock);
 }

@@ -49,6 +49,9 @@ void fuse_handles_note_capability(struct fuse_server *server, uint64_t inode, bo
 void fuse_handle_note_opened(struct fuse_server *server, struct fuse_handle *handle,
                              const struct attributes *opened)
 {
+    fuse_budgets_count(server->budgets, FUSE_BUDGET_FILES, handle->project, -1);
+    handle->project = opened->project;
+    fuse_budgets_count(server->budgets, FUSE_BUDGET_FILES, handle->project, 1);
     bool has_capability =
         opened->xattr_count > 0 &&
         operation_get_xattr(server->volume, opened->inode, FUSE_CAPABILITY_NAME, NULL, 0) >= 0;

@@ -20,6 +20,7 @@
 #include "base/runtime/environment_event.h"
 #include "fs/data/file_usage.h"
 #include "fs/files/live_inode.h"
+#include "fs/fuse/fuse_budgets.h"
 #include "fs/fuse/fuse_dialect.h"
 #include "fs/fuse/fuse_remains.h"
 #include "fs/fuse/fuse_server.h"
@@ -58,6 +59,8 @@ struct fuse_deadline_queue {
 // An open file of the mount. Made and freed on the core, used by lanes in between: the kernel sends
 // a handle's RELEASE after all its other requests were answered.
 enum { LOCK_FILTER_SLOTS = 256 };
+// Requests that are under way may each open a file after the check.
+enum { FUSE_HANDLES_MAX = FUSE_STATE_FILES - 65536 };
 
 enum { FUSE_TOLD_SIZES = 256 };
 
@@ -71,6 +74,7 @@ struct fuse_handle {
     struct open_file *file; // NULL: it was lost with an earlier incarnation, and answers EIO
     struct pass *pass;      // NULL: all data goes through the core
     int flags;              // open(2)'s
+    uint32_t project;       // to whose budget it counts
     // The core's: names it to who makes a clone of it, or 0; the group in which it is a target; and
     // the group that is named by its token, or NULL.
     uint64_t clone_token, clone_group;
@@ -270,6 +274,7 @@ struct fuse_server {
     LIST_HEAD(, fuse_handle) handle_buckets[FUSE_HANDLE_BUCKETS]; // by fuse_handle_bucket
     uint32_t sweep_bucket;                                        // where the sweep continues
     bool sweep_saw_writer;
+    struct fuse_budgets *budgets;
     size_t clone_pair_count;   // in all groups
     uint64_t tree_clone_bytes; // of memory
     uint32_t first_free_file;  // no record before this one is free
@@ -462,8 +467,8 @@ struct fuse_handle *fuse_handle_new(struct fuse_request *request, struct open_fi
 struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
                                             struct fuse_file_record *record,
                                             struct open_file *file);
-// Whether an open must be refused.
-bool fuse_handles_are_exhausted(const struct fuse_server *server);
+// 0, or -ENFILE if the mount or the claim of the request's inode has no open file left. May wait.
+int fuse_handles_admit(struct fuse_request *request);
 // For a handle that has created or emptied its file: 0, or the error to answer.
 int fuse_handle_note_fresh(struct fuse_server *server, struct fuse_handle *handle);
 void fuse_deadlines_init(struct fuse_server *server);

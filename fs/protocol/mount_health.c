@@ -85,6 +85,7 @@ static void interpret(struct json_object *answer, struct mount_health *health)
     health->needs_fsck = json_flag(answer, "needs_fsck");
     health->is_unadopted = json_flag(answer, "is_unadopted");
     health->has_lost_data = json_count(answer, "unreadable_data") > 0;
+    health->has_claims_at_limit = json_count(answer, "claims_at_limit") > 0;
     health->is_fully_responsive = health->state == MOUNT_RUNNING && all_respond;
 }
 

@@ -29,6 +29,7 @@ struct mount_health {
     bool needs_fsck;
     bool is_unadopted;               // mounted from a copy of its LUN (rule 150)
     bool has_lost_data;              // the answer to "nodes" lists it
+    bool has_claims_at_limit;        // the same
     bool is_replaced;                // joining, and other nodes may have taken its disks meanwhile
     bool is_fully_responsive;        // running, and no node is stalled or being recovered
     char reason[MOUNT_REASON_BYTES]; // what the daemon waits for; may be empty

@@ -31,6 +31,23 @@ static void tell_lost_data(const struct cli_call *call, const char *directory,
     json_object_put(answer);
 }
 
+static void tell_claims(const struct cli_call *call, const char *directory,
+                        const struct mount_health *health, struct json_object *result)
+{
+    struct json_object *answer =
+        health->has_claims_at_limit ? mount_health_ask(directory, "nodes", NULL) : NULL;
+    struct json_object *rows = json_add_array(result, "claims_at_limit");
+    for (unsigned i = 0; i < json_count(answer, "claims_at_limit"); i++) {
+        struct json_object *row = json_element(answer, "claims_at_limit", i);
+        json_object_array_add(rows, json_object_get(row));
+        if (!cli_has(call, "json"))
+            tool_warn("the Kubernetes claim with project %llu is at its limit, with %llu %s",
+                      json_number(row, "project"), json_number(row, "count"),
+                      json_text(row, "resource"));
+    }
+    json_object_put(answer);
+}
+
 static int run_health(const struct cli_call *call)
 {
     struct mount_health health;
@@ -49,6 +66,7 @@ static int run_health(const struct cli_call *call)
     json_add_flag(result, "needs_fsck", health.needs_fsck);
     json_add_text(result, "reason", health.reason);
     tell_lost_data(call, directory, &health, result);
+    tell_claims(call, directory, &health, result);
     tool_report(call, result, "%s%s", mount_state_name(health.state),
                 health.needs_fsck ? " needs-fsck" : "");
     bool is_well = health.state == MOUNT_RUNNING ||

@@ -37,11 +37,24 @@ static bool add_file_system(Stats *stats, const char *path, struct text *problem
     return true;
 }
 
+static bool check_budget(const struct csi_claim *claim, struct text *problem)
+{
+    struct json_object *answer = csi_volume_ask(claim->volume, "nodes", NULL, problem);
+    for (unsigned i = 0; i < json_count(answer, "claims_at_limit"); i++) {
+        struct json_object *row = json_element(answer, "claims_at_limit", i);
+        if (json_number(row, "project") == claim->record.project)
+            text_add(problem, "%sits pods on this host have %llu %s, and get no more",
+                     problem->length > 0 ? "; " : "", json_number(row, "count"),
+                     json_text(row, "resource"));
+    }
+    return problem->length == 0;
+}
+
 static bool add_directory(Stats *stats, const struct csi_claim *claim,
                           const struct csi_place *place, struct text *problem)
 {
     return add_file_system(stats, place->path, problem) &&
-           csi_content_check_quotas(claim->volume, problem);
+           csi_content_check_quotas(claim->volume, problem) && check_budget(claim, problem);
 }
 
 static bool has_ext4_errors(const struct csi_device *device)

@@ -376,7 +376,7 @@ void fuse_request_patrol_timer(struct environment_timer *timer);
 // Core thread: lets the waiters at the gate look again.
 void fuse_request_wake_gate(struct fuse_server *server);
 // Core, before an exclusive file lock is released. Its next holder may be on another node, where a
-// change that was made under it must not appear later (rule 155). Waits for a second at most.
+// change that was made under it must not appear later (rule 159). Waits for a second at most.
 void fuse_server_commit_for_others(struct fuse_server *server);
 // The kernel's sizes (fuse_server_sizes.c). Core: a reply will have these attributes. `is_taken`:
 // the kernel cannot discard them.

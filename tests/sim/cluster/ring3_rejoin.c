@@ -56,6 +56,7 @@ struct process {
     // What outlives a worker.
     uint64_t up_since_ns;
     bool is_open, is_young, has_receipts;
+    bool had_write_error; // which the LUN has caused, and which ends the descriptor (rule 55)
     struct resume_record record;
     struct receipts receipts;
     struct view_history views;
@@ -103,8 +104,10 @@ static void note_view(void *context, const struct dlm_view *view)
 static void note_loss(void *context, uint64_t inode)
 {
     struct process *process = context;
-    if (inode == process->image->inode)
-        process->record.has_volatile_changes = 1;
+    if (inode != process->image->inode)
+        return;
+    process->record.has_volatile_changes = 1;
+    process->had_write_error |= process->handle->life->had_errors;
 }
 
 static void adopt(struct process *process, struct ring3_life *life, struct open_file *file)
@@ -209,7 +212,7 @@ static void open_file(struct process *process, struct ring3_life *life)
     memset(process->is_punched, 0, sizeof(process->is_punched));
     process->record = (struct resume_record){
         .inode = image->inode, .generation = image->generation, .flags = O_RDWR};
-    process->has_receipts = false;
+    process->has_receipts = process->had_write_error = false;
     process->is_young = !process->locks && draw(process, 2) == 0;
     memset(process->acknowledged, 0, sizeof(process->acknowledged));
     process->range_locks = life->range_locks;
@@ -421,7 +424,7 @@ static void resume(struct process *process, struct ring3_life *life)
         return;
     process->is_open = false;
     if (!process->is_young && process->was_alone && !life->had_errors &&
-        process->touch_count + 1 == process->image->touch_count)
+        !process->had_write_error && process->touch_count + 1 == process->image->touch_count)
         ring3_fail(process->machine->ring3,
                    "the descriptor on n%u is lost although nothing happened to its file: %s",
                    process->machine->node_id, file.why_lost);

@@ -122,6 +122,11 @@ void fuse_sizes_correct(void *context, const struct attributes *file, size_t byt
     if (!fuse_sizes_is_read_too_short(request->handle, request->in.data.offset,
                                       request->in.data.length, bytes))
         return;
+    if (fuse_sizes_in_correction(server, request->node) != NULL) { // under the same lock
+        while (fuse_sizes_in_correction(server, request->node) != NULL)
+            environment_sleep(server->volume->environment, poll_period_ns);
+        return;
+    }
     struct size_correction mine = {.id = ++server->size_correction_count,
                                    .node = request->node,
                                    .attributes = file,

@@ -337,8 +337,8 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
         flush_or_discard(open);
     if (cluster_lock_is_cached(lock, LOCK_EXCLUSIVE))
         open_inode_leave_ahead(open);
-    if (keep == RIGHT_NONE)
-        open->has_left_ahead = open->ahead_end != 0; // others may allocate there
+    if (keep == RIGHT_NONE) // another node's fallocate(2) may promise them, and leaves no trace
+        open->ahead_first = open->ahead_end = 0;
     open->has_left_aside |= open->has_aside;
     open->has_aside = false; // whoever writes next finds them
     open->unread_past_end = 0;

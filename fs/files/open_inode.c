@@ -130,6 +130,7 @@ void open_inode_put(struct open_inode *open)
 enum {
     RETURN_PATIENCE = 4,   // 400 ms
     LEFT_BLOCKS_MAX = 256, // 1 MiB
+    LEFT_SHARE = 4,        // of the file's size
 };
 
 void open_inode_note_ahead(struct open_inode *open, uint64_t first, uint64_t end)
@@ -140,15 +141,6 @@ void open_inode_note_ahead(struct open_inode *open, uint64_t first, uint64_t end
         open->ahead_end = end;
 }
 
-// Another node may have asked for them meanwhile, with a range that reaches further. Or it is away,
-// and has acknowledged writes in them (rule 76).
-static bool may_be_of_another_node(struct open_inode *open, struct inode *inode, uint64_t end)
-{
-    uint64_t behind;
-    return intent_flag_is_foreign(open, inode) || open_inode_is_shut_out(open, inode) ||
-           extent_map_end(inode, end, EXTENT_FILE_BLOCKS, &behind) != 0 || behind > end;
-}
-
 // Blocks allocated ahead that lie behind the end and hold nothing.
 static int trim_ahead_by(struct open_inode *open, struct inode *inode,
                          int (*remove)(struct inode *inode, uint64_t first, uint64_t count))
@@ -156,10 +148,8 @@ static int trim_ahead_by(struct open_inode *open, struct inode *inode,
     uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
     uint64_t first = open->ahead_first > size_blocks ? open->ahead_first : size_blocks;
     uint64_t end = open->ahead_end;
-    bool was_left = open->has_left_ahead;
     open->ahead_first = open->ahead_end = 0;
-    open->has_left_ahead = false;
-    if (first >= end || (was_left && may_be_of_another_node(open, inode, end)))
+    if (first >= end)
         return 0;
     open_inode_drain(open);
     return remove(inode, first, end - first);
@@ -170,24 +160,32 @@ static int trim_ahead(struct open_inode *open, struct inode *inode)
     return trim_ahead_by(open, inode, file_blocks_remove);
 }
 
+static bool is_little_ahead(struct open_inode *open, struct inode *inode)
+{
+    uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    uint64_t share = size_blocks / LEFT_SHARE;
+    return open->ahead_end <= size_blocks + (share < LEFT_BLOCKS_MAX ? share : LEFT_BLOCKS_MAX);
+}
+
 // As a discard, it does not wait for the group of a stalled node (rule 137).
-static void trim_ahead_now(struct open_inode *open)
+static void trim_ahead_now(struct open_inode *open, bool spares_little)
 {
     struct inode inode;
     if (inode_load(&inode, open->volume, open->number) != 0)
         return;
-    open_inode_drain(open);
-    if (open_inode_flush(open, &inode) == 0)
-        trim_ahead_by(open, &inode, file_blocks_discard);
+    if (!spares_little || !is_little_ahead(open, &inode)) {
+        open_inode_drain(open);
+        if (open_inode_flush(open, &inode) == 0)
+            trim_ahead_by(open, &inode, file_blocks_discard);
+    }
     open->ahead_blocks = 0;
     inode_unload(&inode);
 }
 
 void open_inode_leave_ahead(struct open_inode *open)
 {
-    bool is_little = open_inode_has_rivals(open) && open->ahead_blocks <= LEFT_BLOCKS_MAX;
-    if (open->ahead_end != 0 && !is_little)
-        trim_ahead_now(open);
+    if (open->ahead_end != 0)
+        trim_ahead_now(open, open_inode_has_rivals(open));
     open->ahead_blocks = 0;
 }
 
@@ -199,7 +197,7 @@ void open_inode_return_ahead(struct open_inode *open)
     lock_set_add(&set, lock_name_inode(open->number), LOCK_EXCLUSIVE);
     if (open->ahead_end == 0 || lock_set_acquire(&set, open->volume) != 0)
         return;
-    trim_ahead_now(open);
+    trim_ahead_now(open, false);
     lock_set_release(&set);
 }
 
@@ -214,7 +212,7 @@ void open_inode_trim_ahead(struct open_inode *open)
 
 void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t hole_end)
 {
-    if (open == NULL || open->has_left_ahead)
+    if (open == NULL)
         return;
     uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
     uint64_t first = open->ahead_first > size_blocks ? open->ahead_first : size_blocks;

@@ -112,7 +112,6 @@ struct open_inode {
     uint64_t placed_first, placed_end; // holes that got spare blocks one after the other
     uint64_t ahead_blocks;             // how much the last first-write allocated ahead
     uint64_t ahead_first, ahead_end;   // blocks allocated ahead behind the size, by this node
-    bool has_left_ahead;               // another node has had the lock since
     uint64_t rivals_until_ns; // boot clock: other nodes use the file until then, supposedly
     uint64_t unread_past_end; // no I/O thread reads the past blocks below this place
     bool has_aside;           // spare or past blocks (fs/files/copy_on_write.h), as far as known

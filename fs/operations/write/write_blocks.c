@@ -120,7 +120,7 @@ static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed,
         wanted = writing_next_ahead(open);
     } else if (w->offset == w->size && open_inode_has_rivals(open)) {
         // Nodes that append in turn would each allocate single blocks in their own groups. What is
-        // left over stays with the file while others have the lock, so it is little.
+        // left over stays with the file once the lock has gone, so it is little.
         uint64_t share = w->size / BLOCK_BYTES / AHEAD_SHARED_SHARE;
         wanted = needed + (share < AHEAD_BLOCKS_MIN ? share : AHEAD_BLOCKS_MIN);
     } else if (!w->is_growing) {

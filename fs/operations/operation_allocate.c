@@ -133,7 +133,7 @@ static void take_back(struct allocating *a)
     }
 }
 
-// Otherwise a tenant could keep the whole volume from allocating ahead (rule 161).
+// Nothing that other files give back would let such a request succeed (rule 161).
 static bool is_beyond_project(const struct allocating *a)
 {
     struct quota_row row;
@@ -154,7 +154,7 @@ static int check_space(struct allocating *a, uint64_t end)
     begin_phase(a, GIVING, a->offset / BLOCK_BYTES);
     int result = allocator_check_room(a->open->volume, a->missing);
     if (result == -ENOSPC && !is_beyond_project(a))
-        quota_shortage_note_refusal(a->open->volume->quota, QUOTA_OWNER_ALL);
+        quota_shortage_note_refusal(a->open->volume->quota, QUOTA_OWNER_ALL_ONCE);
     return result;
 }
 

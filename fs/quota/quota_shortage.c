@@ -61,7 +61,8 @@ bool quota_writer_is_short(const struct quota *quota, const struct quota_writer 
     uint64_t now = now_ns(quota);
     for (unsigned i = 0; i < QUOTA_SHORTAGES_MAX && now < quota->shortages_until_ns; i++) {
         const struct quota_shortage *each = &quota->shortages[i];
-        if (now < each->until_ns && quota_writer_is_of(writer, each->owner))
+        if (now < each->until_ns && quota_writer_is_of(writer, each->owner) &&
+            !quota_owner_equal(each->owner, QUOTA_OWNER_ALL_ONCE))
             return true;
     }
     return false;

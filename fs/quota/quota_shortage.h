@@ -9,7 +9,10 @@
 enum { QUOTA_SHORTAGES_MAX = 64 };
 
 // The volume itself, which owns every file.
-#define QUOTA_OWNER_ALL ((struct quota_owner){QUOTA_KIND_COUNT, 0})
+#define QUOTA_OWNER_ALL      ((struct quota_owner){QUOTA_KIND_COUNT, 0})
+// The same after a request that was too large to be tried. Any user can make one, so files give up
+// their blocks, but continue to get new ones.
+#define QUOTA_OWNER_ALL_ONCE ((struct quota_owner){QUOTA_KIND_COUNT, 1})
 
 // A kind of glimpse, after those of quota_watch.h. Its argument is quota_shortage_encode of an
 // owner. The answer has no bytes, and comes when the node has given the blocks up.

@@ -30,10 +30,12 @@ static bool is_of_claim(const struct open_inode *open)
     return open->quota_writer.ids[QUOTA_PROJECT] - CSI_PROJECT_FIRST < CSI_PROJECT_COUNT;
 }
 
+// Another file's shortage does not cost an exported disk an extent for each write.
 static bool is_short(const struct open_inode *open)
 {
     return allocator_is_short(open->volume) ||
-           quota_writer_is_short(open->volume->quota, &open->quota_writer);
+           (open->owner_lock == NULL &&
+            quota_writer_is_short(open->volume->quota, &open->quota_writer));
 }
 
 // Blocks inside a file cannot be told from those that fallocate(2) has given it, so they would

@@ -72,6 +72,8 @@ const char *tool_clone_error_text(void)
         return "the tree could not be locked, or the daemon was restarted; try again";
     case ENOMEM:
         return "the clones under way on this node would need more than a quarter of its memory";
+    case EMLINK:
+        return "it has a hard link to a file that the directory's owner may not read";
     case ENFILE:
         return "too many files are being cloned on this node; try again later";
     case EINVAL:

@@ -19,11 +19,13 @@
 #include <sys/param.h>
 
 #include "base/cleanup.h"
+#include "base/host/path_owners.h"
 #include "base/memory.h"
 #include "base/runtime/environment.h"
 #include "fs/locks/inode_locks.h"
 #include "fs/operations/operation_private.h"
 #include "fs/operations/tree/tree_record.h"
+#include "fs/structures/xattr.h"
 #include "fs/volume/volume.h"
 
 enum {
@@ -342,13 +344,32 @@ static int choose(struct clone_chooser *chooser, struct inode_locks *locks)
     return -EAGAIN;
 }
 
+// The check of path_beneath_open. The directory's owner is that of the instant, and the file has
+// been locked since.
+static int check_hard_link(const struct cloning *c, const struct tree_entry *entry,
+                           struct inode *file)
+{
+    struct path_owners owners = {};
+    if (c->request->is_verbatim || inode_link_count(file) < 2)
+        return 0;
+    CLEANUP_FREE struct path_permissions *permissions = memory_new(sizeof(*permissions));
+    ssize_t acl_bytes = xattr_get(file, PATH_ACL_NAME, permissions->acl, PATH_ACL_BYTES_MAX);
+    permissions->uid = entry->uid;
+    permissions->gid = entry->gid;
+    permissions->mode = entry->mode;
+    permissions->acl_bytes = acl_bytes == -ENODATA || acl_bytes == -EOPNOTSUPP ? 0 : acl_bytes;
+    path_owners_add(&owners, c->record.entries[entry->parent].uid);
+    return path_owners_may_open(&owners, permissions, false) ? 0 : -EMLINK;
+}
+
 static int describe_file(struct clone_chooser *chooser, size_t pair, struct inode *from)
 {
     struct cloning *c = (struct cloning *)chooser;
-    size_t extra_count = c->request->extra_count;
-    return pair < extra_count
-               ? 0
-               : tree_record_describe(&c->record, c->files[pair - extra_count], from);
+    if (pair < c->request->extra_count)
+        return 0;
+    uint32_t index = c->files[pair - c->request->extra_count];
+    int result = tree_record_describe(&c->record, index, from);
+    return result != 0 ? result : check_hard_link(c, &c->record.entries[index], from);
 }
 
 // --- build ---------------------------------------------------------------------------------------

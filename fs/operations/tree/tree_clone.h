@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A copy of a directory tree whose names, attributes and contents are all of one instant, while
-// every node continues to change the tree (rule 160). It checks no permission.
+// every node continues to change the tree (rule 160). It checks no permission of the caller.
 #pragma once
 
 #include "fs/operations/clone_group.h"
@@ -17,6 +17,7 @@ struct tree_clone_request {
 };
 
 // 0; -EAGAIN: `to` has other entries, or no instant was found; -ENOMEM beyond `memory_bytes_max`;
-// -EINTR if the request is cut short; -EEXIST if an extra has a name of the tree; as
+// -EINTR if the request is cut short; -EEXIST if an extra has a name of the tree; -EMLINK, unless
+// verbatim, for a hard link to a file that its directory's owner may not read; as
 // operation_clone_group. After an error `to` holds remains, which the caller removes. Waits.
 int operation_clone_tree(struct volume *volume, const struct tree_clone_request *request);

@@ -216,12 +216,43 @@ static void test_memory_and_target_are_checked(void **state)
     operation_world_run(*state, being_refused);
 }
 
+static int clone_plainly(struct site *site, const char *name)
+{
+    struct tree_clone_request request = {.from = site->top,
+                                         .to = make_directory(site, site->w->root, name),
+                                         .used_bytes = &site->used_bytes,
+                                         .memory_bytes_max = UINT64_MAX};
+    return operation_clone_tree(site->w->volume, &request);
+}
+
+static void meeting_a_foreign_link(void *argument)
+{
+    struct site site = make_site(argument);
+    struct volume *volume = site.w->volume;
+    uint64_t secret = make_regular(&site, site.w->root, "secret");
+    struct attributes wanted = {.stat = {.st_uid = test_user.uid + 1, .st_mode = 0644}}, now;
+    assert_int_equal(operation_link(volume, secret, site.folders[1], "link", &now), 0);
+    assert_int_equal(clone_plainly(&site, "own"), 0);
+    assert_int_equal(operation_set_attributes(volume, secret, &wanted, SET_UID, &now), 0);
+    assert_int_equal(clone_plainly(&site, "foreign"), -EMLINK);
+    assert_int_equal(clone_site(&site, make_directory(&site, site.w->root, "claim"), UINT64_MAX),
+                     0);
+    assert_int_equal(operation_set_attributes(volume, secret, &wanted, SET_MODE, &now), 0);
+    assert_int_equal(clone_plainly(&site, "readable"), 0);
+}
+
+static void test_a_link_to_an_unreadable_file_is_refused(void **state)
+{
+    operation_world_run(*state, meeting_a_foreign_link);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_a_busy_tree_is_cloned_at_one_instant),
         OPERATION_TEST(test_a_holder_of_a_new_file_is_let_through),
         OPERATION_TEST(test_memory_and_target_are_checked),
+        OPERATION_TEST(test_a_link_to_an_unreadable_file_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

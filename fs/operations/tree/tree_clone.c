@@ -188,7 +188,23 @@ static int fill_pool(struct cloning *c)
 
 // --- the instant ---------------------------------------------------------------------------------
 
-static int lock_guess(struct cloning *c, struct inode_locks *locks)
+// Releases all, and waits for the first one that was not granted. PLAN_CHANGED once it has come.
+static int wait_for_late(struct cloning *c, struct inode_locks *locks)
+{
+    const struct inode_lock *late = locks->locks;
+    while (late->lock != NULL)
+        late++;
+    uint64_t number = late->number;
+    inode_locks_release(locks);
+    int result = inode_locks_acquire(locks, c->volume, &number, 1);
+    if (result != 0)
+        return result;
+    inode_locks_release(locks);
+    return PLAN_CHANGED;
+}
+
+// A guest's disk is not kept locked for a stalled node (rule 137). Nothing is held unless it is 0.
+static int try_guess(struct cloning *c, struct inode_locks *locks, unsigned patience)
 {
     const struct tree_clone_request *request = c->request;
     size_t count = 0, capacity = c->record.count + 2 * request->extra_count + c->pool_count;
@@ -206,7 +222,25 @@ static int lock_guess(struct cloning *c, struct inode_locks *locks)
     }
     for (size_t i = 0; i < c->pool_count; i++)
         numbers[count++] = c->pool[i].number;
-    return result != 0 ? result : inode_locks_acquire(locks, c->volume, numbers, count);
+    if (result == 0)
+        result = inode_locks_acquire(locks, c->volume, numbers, 0);
+    if (result != 0)
+        return result;
+    result = inode_locks_add(locks, numbers, count, patience);
+    if (result == -EINPROGRESS)
+        return wait_for_late(c, locks);
+    if (result != 0)
+        inode_locks_release(locks);
+    return result;
+}
+
+// A late lock has come by the next try, so its holder was only slow, and gets more time.
+static int lock_guess(struct cloning *c, struct inode_locks *locks)
+{
+    int result = PLAN_CHANGED;
+    for (unsigned level = LOCK_PATIENCE_BRIEF; result == PLAN_CHANGED; level++)
+        result = try_guess(c, locks, level);
+    return result;
 }
 
 // Those from `first` on. Their holders may be waiting for a directory that is locked here.

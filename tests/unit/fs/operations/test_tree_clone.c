@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
@@ -200,6 +201,38 @@ static void test_a_holder_of_a_new_file_is_let_through(void **state)
     operation_world_run(*state, meeting_a_holder);
 }
 
+// A directory's holder stalls. One with a lower number must stay usable meanwhile.
+static void stall_in_a_folder(void *argument)
+{
+    struct site *site = argument;
+    LOCK_SET(folder);
+    LOCK_SET(top);
+    uint64_t low = MIN(site->top, site->folders[1]), high = MAX(site->top, site->folders[1]);
+    lock_set_add(&folder, lock_name_inode(high), LOCK_SHARED);
+    assert_int_equal(lock_set_acquire(&folder, site->w->volume), 0);
+    environment_sleep(site->w->volume->environment, 10000000000);
+    top.flags = lock_patience(LOCK_PATIENCE_BRIEF);
+    lock_into(site, &top, low);
+    lock_set_release(&top);
+    lock_set_release(&folder);
+    site->has_ended = true;
+}
+
+static void meeting_a_stall(void *argument)
+{
+    struct site site = make_site(argument);
+    uint64_t copy = make_directory(&site, site.w->root, "copy");
+    coroutine_start(site.w->scheduler, "holder", stall_in_a_folder, &site);
+    assert_int_equal(clone_site(&site, copy, UINT64_MAX), 0);
+    assert_true(site.has_ended);
+    check_copy(&site, copy);
+}
+
+static void test_nothing_is_held_while_a_lock_is_late(void **state)
+{
+    operation_world_run(*state, meeting_a_stall);
+}
+
 static void being_refused(void *argument)
 {
     struct site site = make_site(argument);
@@ -251,6 +284,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_a_busy_tree_is_cloned_at_one_instant),
         OPERATION_TEST(test_a_holder_of_a_new_file_is_let_through),
+        OPERATION_TEST(test_nothing_is_held_while_a_lock_is_late),
         OPERATION_TEST(test_memory_and_target_are_checked),
         OPERATION_TEST(test_a_link_to_an_unreadable_file_is_refused),
     };

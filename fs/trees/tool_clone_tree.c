@@ -6,8 +6,10 @@
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/statfs.h>
 #include <unistd.h>
 
@@ -71,7 +73,8 @@ const char *tool_clone_error_text(void)
     case EAGAIN:
         return "the tree could not be locked, or the daemon was restarted; try again";
     case ENOMEM:
-        return "the clones under way on this node would need more than a quarter of its memory";
+        return "the clones under way on this node would need more than a quarter of its memory, "
+               "or half of what is available";
     case EMLINK:
         return "it has a hard link to a file that the directory's owner may not read";
     case ENFILE:
@@ -499,6 +502,24 @@ static bool copy_if_still(struct level *top)
     return is_copied && (!clone->is_verbatim || finish_verbatim(top));
 }
 
+// The daemon's memory is locked, and the kernel would kill VMs rather than the daemon.
+static uint64_t memory_bytes_max(void)
+{
+    static const char key[] = "MemAvailable:";
+    char line[128];
+    uint64_t page_bytes = (uint64_t)getpagesize();
+    uint64_t available_bytes = (uint64_t)sysconf(_SC_AVPHYS_PAGES) * page_bytes;
+    FILE *file = fopen("/proc/meminfo", "re");
+    while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
+        if (strncmp(line, key, strlen(key)) == 0)
+            available_bytes = strtoull(line + strlen(key), NULL, 10) * 1024;
+    }
+    if (file != NULL)
+        fclose(file);
+    uint64_t physical_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * page_bytes;
+    return MIN(physical_bytes / 4, available_bytes / 2);
+}
+
 static bool ask_daemon(struct level *top)
 {
     const struct tool_clone *clone = top->clone;
@@ -507,7 +528,7 @@ static bool ask_daemon(struct level *top)
     struct lunfs_clone_tree tree = {
         .target = top->staged->status.st_ino,
         .group = top->group->token,
-        .memory_bytes_max = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)getpagesize() / 4,
+        .memory_bytes_max = memory_bytes_max(),
         .flags = clone->is_verbatim ? LUNFS_CLONE_VERBATIM : 0,
     };
     errno = EXDEV;

@@ -166,6 +166,18 @@ bool csi_controller_create_snapshot(const struct csi_call *call)
 
 // --- deleting and growing ------------------------------------------------------------------------
 
+// The mark lets the disk's host fail writes that wait for space, and so release it (rule 162).
+static bool check_unused(const struct csi_claim *claim, struct text *why)
+{
+    TEXT(cause, 512);
+    if (csi_content_check_unused(claim, why))
+        return true;
+    if (why->code == GRPC_STATUS_FAILED_PRECONDITION &&
+        !csi_claim_set_deleting(claim, true, &cause))
+        csi_log("%s", cause.bytes);
+    return false;
+}
+
 // Only a volume that is mounted can show that a claim is gone.
 static bool delete_in(const char *folder, const char *id, struct text *why)
 {
@@ -173,8 +185,7 @@ static bool delete_in(const char *folder, const char *id, struct text *why)
     if (!csi_claim_parse(&claim, folder, id, why))
         return why->code == GRPC_STATUS_NOT_FOUND;
     if (!csi_volume_open(claim.volume, why) || !csi_claim_read(&claim, F_WRLCK, why) ||
-        (claim.directory >= 0 && !csi_content_check_unused(&claim, why)) ||
-        !csi_work_delete(&claim, why))
+        (claim.directory >= 0 && !check_unused(&claim, why)) || !csi_work_delete(&claim, why))
         return false;
     csi_log("deleted %s", claim.path);
     return true;

@@ -240,6 +240,24 @@ bool csi_device_detach(struct csi_claim *claim, struct text *why)
             csi_fail_errno(why, "cannot remove %s", mark_of(claim)));
 }
 
+bool csi_device_has_ext4_errors(const struct csi_device *device)
+{
+    char digit;
+    CLEANUP_CLOSE int count = open(
+        csi_text("/sys/fs/ext4%s/errors_count", strrchr(device->path, '/')), O_RDONLY | O_CLOEXEC);
+    return count >= 0 && read(count, &digit, 1) == 1 && digit != '0';
+}
+
+bool csi_device_has_aborted_ext4(const struct csi_device *device)
+{
+    char options[4096] = "";
+    CLEANUP_CLOSE int file =
+        open(csi_text("/proc/fs/ext4%s/options", strrchr(device->path, '/')), O_RDONLY | O_CLOEXEC);
+    return csi_device_has_ext4_errors(device) && file >= 0 &&
+           read(file, options, sizeof(options) - 1) > 0 &&
+           strstr(options, "errors=continue") == NULL;
+}
+
 // Unlike fsync, this sends no flush, for which a device in standby would ask for the disk.
 bool csi_device_clear_cache(const char *path, struct text *why)
 {

@@ -9,6 +9,9 @@
 
 #define CSI_RUN_DIRECTORY "/run/lunfs-csi"
 
+// How long the waiting writes of a claim that is being deleted fail: until after the next look.
+enum { CSI_GIVE_UP_S = 8 };
+
 struct csi_device {
     bool exists;
     bool is_lost;        // it is not served, and never will be again
@@ -24,6 +27,10 @@ bool csi_device_may_exist(const struct csi_claim *claim);
 bool csi_device_find(const struct csi_claim *claim, struct csi_device *device, struct text *why);
 // The same, but it must be served.
 bool csi_device_require(const struct csi_claim *claim, struct csi_device *device, struct text *why);
+
+// Whether it has a mounted ext4 that has met errors, and whether that takes no more writes.
+bool csi_device_has_ext4_errors(const struct csi_device *device);
+bool csi_device_has_aborted_ext4(const struct csi_device *device);
 
 // The claim is open for these two.
 bool csi_device_attach(const struct csi_claim *claim, struct csi_device *device, struct text *why);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/cli/version.h"
@@ -148,18 +149,39 @@ bool csi_node_unstage(const struct csi_call *call)
 
 // --- publishing ----------------------------------------------------------------------------------
 
+// An administrator has kept the claim after all. Its writes may still fail for a while (rule 162).
+static bool cancel_deletion(const struct csi_claim *claim, struct text *why)
+{
+    if (!csi_claim_is_deleting(claim))
+        return true;
+    if (!csi_claim_set_deleting(claim, false, why))
+        return false;
+    sleep(CSI_GIVE_UP_S + 1);
+    return true;
+}
+
+// An XFS that has shut down does not show its device, so it counts as not mounted.
+static bool check_staged(const struct csi_claim *claim, const struct csi_device *device,
+                         const char *staging, struct text *why)
+{
+    return check_mounted(claim, device, staging, GRPC_STATUS_FAILED_PRECONDITION, why) &&
+           (!csi_device_has_aborted_ext4(device) ||
+            csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
+                     "the ext4 of %s has stopped after an error: remove its pods from this node, "
+                     "so that it is checked and mounted again",
+                     claim->path));
+}
+
 // Relative to the claim's directory, or absolute. NULL after a failure.
 static const char *find_source(const struct csi_claim *claim, const char *staging, struct text *why)
 {
     struct csi_device device;
     if (claim->record.kind == CSI_DIRECTORY)
         return CSI_DATA;
-    if (!csi_device_require(claim, &device, why))
+    if (!cancel_deletion(claim, why) || !csi_device_require(claim, &device, why))
         return NULL;
     if (csi_kind_is_formatted(claim->record.kind))
-        return check_mounted(claim, &device, staging, GRPC_STATUS_FAILED_PRECONDITION, why)
-                   ? staging
-                   : NULL;
+        return check_staged(claim, &device, staging, why) ? staging : NULL;
     return csi_device_clear_cache(device.path, why) ? device.path : NULL;
 }
 

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-#include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/csi/node/device.h"
 #include "fs/csi/node/mounts.h"
@@ -57,14 +56,6 @@ static bool add_directory(Stats *stats, const struct csi_claim *claim,
            csi_content_check_quotas(claim->volume, problem) && check_budget(claim, problem);
 }
 
-static bool has_ext4_errors(const struct csi_device *device)
-{
-    char digit;
-    CLEANUP_CLOSE int count = open(
-        csi_text("/sys/fs/ext4%s/errors_count", strrchr(device->path, '/')), O_RDONLY | O_CLOEXEC);
-    return count >= 0 && read(count, &digit, 1) == 1 && digit != '0';
-}
-
 static bool add_disk(Stats *stats, const struct csi_claim *claim, const struct csi_place *place,
                      struct text *problem)
 {
@@ -80,7 +71,7 @@ static bool add_disk(Stats *stats, const struct csi_claim *claim, const struct c
         return false;
     if (device.problem != NULL)
         text_add(problem, "%s", device.problem);
-    else if (has_ext4_errors(&device))
+    else if (csi_device_has_ext4_errors(&device))
         text_add(problem, "its ext4 has errors; it is checked when it is next staged");
     return problem->length == 0;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Writes that wait for space on behalf of a pod that is gone or was killed (rule 162). Its
-// processes cannot end and its claim cannot be unmounted, so kubelet never gets to delete what
-// fills the volume. This looks at no volume, and at processes only while writes wait.
+// Writes that wait for space in a claim that is being deleted (rule 162). Its killed pod cannot end
+// and it cannot be unmounted, so it would fill the volume for good. This looks at claims and at
+// processes only while writes wait.
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -17,17 +17,12 @@
 #include "fs/csi/node/device.h"
 #include "fs/csi/node/node.h"
 
-// Until after the next look.
-enum { GIVE_UP_MS = 8000 };
-
 enum life { LIFE_NONE, LIFE_RUNS, LIFE_KILLED };
 
 struct users {
     dev_t device;
     struct paths on_host; // its mount points
-    bool has_running;     // a process that has it open
-    // Mount namespaces: of killed processes that use it, and of all that run.
-    struct paths killed, running;
+    bool has_running;     // a process that has it open or mounted
 };
 
 // A fatal signal shows as a SIGKILL of each thread. Once that is taken, only the process has it.
@@ -114,20 +109,13 @@ static const char *read_link(const char *thread, const char *name)
     return csi_text("%.*s", length > 0 ? (int)length : 0, target);
 }
 
-// The host's namespace has every claim, and processes that belong to no pod. The driver's calls are
-// no users.
-static void note_thread(struct users *users, const char *thread, enum life life)
+// The driver's calls are no users.
+static bool is_user(const char *thread, const struct users *users)
 {
-    const char *namespace = read_link(thread, "ns/mnt");
-    bool is_contained = strcmp(namespace, read_link("/proc/self", "ns/mnt")) != 0;
-    if (strcmp(read_link(thread, "exe"), read_link("/proc/self", "exe")) == 0)
-        return;
-    bool is_user = has_open(thread, users->device);
-    if (life == LIFE_KILLED && (is_user || (is_contained && has_own_mount(thread, users))))
-        paths_add(&users->killed, namespace);
-    if (life == LIFE_RUNS && is_contained && !paths_have(&users->running, namespace))
-        paths_add(&users->running, namespace);
-    users->has_running |= life == LIFE_RUNS && is_user;
+    return strcmp(read_link(thread, "exe"), read_link("/proc/self", "exe")) != 0 &&
+           (has_open(thread, users->device) ||
+            (strcmp(read_link(thread, "ns/mnt"), read_link("/proc/self", "ns/mnt")) != 0 &&
+             has_own_mount(thread, users)));
 }
 
 // Its first thread may have ended already.
@@ -138,7 +126,7 @@ static void note_process(struct users *users, const char *process)
         const char *thread = csi_text("/proc/%s/task/%s", process, each->d_name);
         enum life life = *each->d_name != '.' ? read_life(thread) : LIFE_NONE;
         if (life != LIFE_NONE) {
-            note_thread(users, thread, life);
+            users->has_running |= life == LIFE_RUNS && is_user(thread, users);
             break;
         }
     }
@@ -159,23 +147,6 @@ static bool find_users(struct users *users, struct text *why)
     return count >= 0 || csi_fail_errno(why, "cannot list the processes");
 }
 
-// One killed process of a container that runs on, such as a probe, shows that the claim is in use.
-static bool has_running_pod(const struct users *users)
-{
-    for (size_t i = 0; i < users->killed.count; i++) {
-        if (paths_have(&users->running, users->killed.each[i]))
-            return true;
-    }
-    return users->has_running;
-}
-
-// No pod's mount is left, and a call of this host for the claim is under way.
-static bool is_being_released(const char *id, const struct users *users)
-{
-    CLEANUP_CLOSE int locks = open(CSI_RUN_DIRECTORY "/locks", O_RDWR | O_CLOEXEC);
-    return users->on_host.count <= 1 && csi_lock_try(locks, csi_lock_byte(id), F_RDLCK) == -EAGAIN;
-}
-
 static bool look_at_export(const struct csi_volume *volume, struct json_object *row,
                            struct text *why)
 {
@@ -184,17 +155,22 @@ static bool look_at_export(const struct csi_volume *volume, struct json_object *
     if (json_number(row, "waiting_for_space") == 0 || strncmp(link, prefix, strlen(prefix)) != 0)
         return true;
     const char *id = link + strlen(prefix);
+    struct csi_claim claim;
+    if (!csi_claim_parse(&claim, CSI_CLAIMS, id, why) || !csi_claim_open(&claim, F_UNLCK, why))
+        return false;
+    if (!csi_claim_is_deleting(&claim))
+        return true;
     if (stat(link, &status) != 0)
         return csi_fail_errno(why, "cannot examine %s", link);
     struct users users = {.device = status.st_rdev};
     if (!find_users(&users, why))
         return false;
-    if (has_running_pod(&users) || (users.killed.count == 0 && !is_being_released(id, &users)))
+    if (users.has_running || !csi_claim_is_deleting(&claim)) // the search has taken time
         return true;
     struct json_object *arguments = json_object_new_object();
     json_add_number(arguments, "inode", json_number(row, "inode"));
-    json_add_number(arguments, "give_up_ms", GIVE_UP_MS);
-    csi_log("the pod of %s has ended, so its writes that wait for space fail", id);
+    json_add_number(arguments, "give_up_ms", CSI_GIVE_UP_S * 1000);
+    csi_log("%s is being deleted, so its writes that wait for space fail", id);
     return csi_volume_ask(volume, "export-set", arguments, why) != NULL;
 }
 

@@ -166,6 +166,24 @@ bool csi_claim_find_disk(const struct csi_claim *claim, uint64_t *inode, struct 
     return is_found || csi_fail_errno(why, "cannot find %s/" CSI_DISK, claim->path);
 }
 
+bool csi_claim_is_deleting(const struct csi_claim *claim)
+{
+    struct statx status;
+    return statx(claim->directory, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_MODE, &status) ==
+               0 &&
+           (status.stx_mode & S_ISVTX) != 0;
+}
+
+bool csi_claim_set_deleting(const struct csi_claim *claim, bool is_deleting, struct text *why)
+{
+    struct stat status;
+    return (fstat(claim->directory, &status) == 0 &&
+            fchmod(claim->directory,
+                   (status.st_mode & ACCESSPERMS) | (is_deleting ? S_ISVTX : 0)) == 0 &&
+            fsync(claim->directory) == 0) ||
+           csi_fail_errno(why, "cannot change the mode of %s", claim->path);
+}
+
 // --- replies -------------------------------------------------------------------------------------
 
 static char *source_id(const struct csi_claim *claim)

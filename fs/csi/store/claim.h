@@ -49,6 +49,11 @@ bool csi_claim_read(struct csi_claim *claim, short lock, struct text *why);
 bool csi_claim_open(struct csi_claim *claim, short lock, struct text *why);
 bool csi_claim_find_disk(const struct csi_claim *claim, uint64_t *inode, struct text *why);
 
+// The mark of a claim whose deletion was refused because it is in use (rule 162). It needs no
+// space.
+bool csi_claim_is_deleting(const struct csi_claim *claim);
+bool csi_claim_set_deleting(const struct csi_claim *claim, bool is_deleting, struct text *why);
+
 // Fails with errno.
 bool csi_record_read(int directory, struct csi_record *record);
 // Durable, also on a full volume.

@@ -108,6 +108,24 @@ struct survey {
     size_t file_count;
 };
 
+static bool is_snapshot(const struct tool_directory *directory)
+{
+    struct stat above, snapshots;
+    return fstatat(directory->fd, "..", &above, 0) == 0 &&
+           fstatat(directory->fd, "../../" TOOL_SNAPSHOTS, &snapshots, AT_SYMLINK_NOFOLLOW) == 0 &&
+           above.st_ino == snapshots.st_ino;
+}
+
+// Any user can make a link that looks like one. A snapshot's may lead to a volume that is not
+// mounted, and its clone must then fail.
+static bool leads_to_annex(const struct tool_directory *parent, const char *name)
+{
+    if (!annex_is_link(parent->fd, name))
+        return false;
+    CLEANUP_CLOSE int file = annex_open(parent->fd, name, O_RDONLY);
+    return file >= 0 || (file != -ELOOP && is_snapshot(parent));
+}
+
 static bool survey_entry(void *context, const struct tool_directory *parent, const char *name,
                          unsigned char type)
 {
@@ -122,7 +140,7 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
             tool_tree_warn(parent, name, "skipped, because it holds the claims of Kubernetes");
         return true;
     }
-    if (type == DT_LNK && !clone->is_verbatim && annex_is_link(parent->fd, name))
+    if (type == DT_LNK && !clone->is_verbatim && leads_to_annex(parent, name))
         clone->has_annex_links = true;
     errno = E2BIG; // of both limits
     if (type == DT_REG && ++survey->file_count > LUNFS_CLONE_FILES_MAX)

@@ -79,9 +79,15 @@ static bool refuse_outdated(struct section_stream *to)
     return section_stream_refuse(to, CODE_OTHER_RELEASE, OUTDATED_HOST);
 }
 
+// The destination says nothing while it checks the VM and its disks, which takes long on a busy
+// host.
 static bool hear_welcome(struct section_stream *to)
 {
-    if (!section_get(to))
+    enum { CHECKS_PATIENCE_MS = 90000 };
+    link_set_patience(to, CHECKS_PATIENCE_MS);
+    const bool has_answered = section_get(to);
+    link_set_patience(to, LINK_PATIENCE_S * UINT64_C(1000));
+    if (!has_answered)
         return false;
     return section_is(to, "protocol") && section_number(to) >= LINK_PROTOCOL
                ? section_expect(to, "welcome")

@@ -11,7 +11,7 @@
 #define DIRECT_CONTROL_PATH "/dev/" DIRECT_NAME
 #define DIRECT_IOCTL_TYPE   0xdf
 // Raised with each release that changes the module. That of 0.3.0 states none, and is refused.
-#define DIRECT_VERSION      3
+#define DIRECT_VERSION      2
 
 // A read of this device never waits. After a sync(2) it gives the header of a FUSE_SYNCFS, and the
 // header of a reply ends that call and all earlier ones. Asking for the type loads the module.

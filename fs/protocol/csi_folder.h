@@ -5,6 +5,13 @@
 
 #define CSI_FOLDER ".lunfs-csi"
 
+// In it, with a directory for each.
+#define CSI_CLAIMS    "claims"
+#define CSI_SNAPSHOTS "snapshots"
+// The content of such a directory is one of these.
+#define CSI_DISK      "disk"
+#define CSI_DATA      "data"
+
 // Beside each claim's or snapshot's content.
 #define CSI_RECORD "record.json"
 // Of NAMESPACE/NAME, as Kubernetes limits them, and terminated.

@@ -173,6 +173,22 @@ static bool admit(struct receiver *receiver)
         return false;
     replicated_set(target, "role", ROLE_REPLICA);
     replicated_set(target, "family", family);
+    replicated_set(target, "has_claims", NULL);
+    replicated_set(target, "incoming", NULL);
+    return replicated_save(target);
+}
+
+// An older host would leave names out, and count the entries of a resumed state differently.
+static bool agree_on_claims(struct receiver *receiver)
+{
+    struct replicated *target = receiver->target;
+    bool has_claims = json_flag(receiver->hello, "has_claims");
+    if (has_claims == replicated_has_claims(target))
+        return true;
+    if (!has_claims)
+        return replicated_refuse(
+            target, "it has claims of Kubernetes, which a source host needs 0.5.0 to send");
+    json_add_flag(target->record, "has_claims", true);
     replicated_set(target, "incoming", NULL);
     return replicated_save(target);
 }
@@ -212,6 +228,7 @@ static bool answer(struct receiver *receiver)
     json_add_text(message, "role", replicated_role(target));
     json_add_text(message, "id", target->id.text);
     json_add_flag(message, "takes_origins", true);
+    json_add_flag(message, "takes_claims", true);
     roles_add_stray(target, message);
     json_add_flag(message, "has_seed", faccessat(target->snapshots.fd, seed, F_OK, 0) == 0);
     if (faccessat(target->snapshots.fd, REPLICATED_INCOMING "/" TREE, F_OK, 0) == 0)
@@ -286,8 +303,10 @@ static bool build(struct receiver *receiver, const struct tool_directory *stagin
                   const struct tool_directory *base)
 {
     struct replicated *target = receiver->target;
-    struct tree_receiver tree = {
-        .wire = &receiver->wire, .is_confined = receiver->below != NULL, .resume = receiver->saved};
+    struct tree_receiver tree = {.wire = &receiver->wire,
+                                 .is_confined = receiver->below != NULL,
+                                 .is_verbatim = replicated_has_claims(target),
+                                 .resume = receiver->saved};
     struct wire_frame frame;
     struct text *why = target->why;
     TEXT(ignored, 1); // `why` has the first failure
@@ -296,7 +315,7 @@ static bool build(struct receiver *receiver, const struct tool_directory *stagin
     replicated_reserve(target, RESERVE_BYTES);
     bool is_whole = tree_receive(&tree, staging, TREE, base) &&
                     wire_expect(&receiver->wire, WIRE_COMMIT, &frame);
-    if (is_whole)
+    if (is_whole && !tree.is_verbatim)
         replicated_reserve(target, RESERVE_BYTES + tree.position.entry * RESERVE_BYTES_PER_ENTRY);
     target->why = is_whole ? why : &ignored;
     is_whole = checkpoint(receiver) && is_whole;
@@ -312,7 +331,10 @@ static bool publish(struct replicated *target, const struct tool_directory *stag
 {
     TOOL_DIRECTORY(tree);
     if (!tool_tree_enter(staging, TREE, &tree, target->why) ||
-        !states_protect(&tree, target->why) || !replicated_holds_lock(target))
+        !tool_tree_remove(staging, REPLICATED_LINKS, false, target->why) ||
+        !(replicated_has_claims(target) ? tool_claims_protect : states_protect)(&tree,
+                                                                                target->why) ||
+        !replicated_holds_lock(target))
         return false;
     if (renameat2(staging->fd, TREE, target->snapshots.fd, state, RENAME_NOREPLACE) != 0)
         return tool_tree_fail(target->why, &target->snapshots, state, "cannot create it");
@@ -441,8 +463,8 @@ static bool converse(struct receiver *receiver)
     if (!open_target(receiver, sends, false) || !replicated_lock(target, REPLICATED_LOCK_WAIT_S) ||
         !roles_recover(target))
         return false;
-    return sends ? admit(receiver) && adopt_id(receiver) && answer(receiver) &&
-                       receive_states(receiver)
+    return sends ? admit(receiver) && agree_on_claims(receiver) && adopt_id(receiver) &&
+                       answer(receiver) && receive_states(receiver)
                  : promote(receiver) && answer(receiver);
 }
 

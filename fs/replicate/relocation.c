@@ -27,6 +27,8 @@ static bool check(const struct replicated *old)
         return replicated_refuse(old, "its change of role was interrupted; repeat that first");
     if (!replicated_is(old, ROLE_PRIMARY))
         return true;
+    if (replicated_has_claims(old))
+        return replicated_refuse(old, TOOL_CLAIMS_NEED_IMPORT);
     if (faccessat(old->directory.fd, "vm.json", F_OK, 0) == 0)
         return replicated_refuse(old, "it is a VM; use `lunvm relocate`");
     return contents_check_idle(old, &old->directory) &&

@@ -120,6 +120,7 @@ static void fill_hello(struct json_object *hello, const struct replicated *sourc
     json_add_text(hello, "family", json_text(source->record, "family"));
     json_add_text(hello, "id", source->id.text);
     json_add_flag(hello, "takes_busy", true);
+    json_add_flag(hello, "has_claims", replicated_has_claims(source));
 }
 
 static bool open_any(struct remote *remote, const struct replicated *source, const char *request,

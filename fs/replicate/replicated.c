@@ -297,7 +297,8 @@ bool replicated_open(struct replicated *replicated, const char *path)
     errno = -persistent_id_read(replicated->directory.fd, &replicated->id);
     if (errno != 0 && errno != EOPNOTSUPP)
         return tool_tree_fail(replicated->why, &replicated->directory, NULL, "cannot read its ID");
-    return open_record(replicated, replicated->path) && choose_record(replicated);
+    return tool_claims_find(&replicated->directory, &replicated->claims, replicated->why) &&
+           open_record(replicated, replicated->path) && choose_record(replicated);
 }
 
 bool replicated_open_listed(struct replicated *replicated, const char *mount,
@@ -441,6 +442,11 @@ const char *replicated_role(const struct replicated *replicated)
 bool replicated_is(const struct replicated *replicated, const char *role)
 {
     return strcmp(replicated_role(replicated), role) == 0;
+}
+
+bool replicated_has_claims(const struct replicated *replicated)
+{
+    return replicated->claims != TOOL_CLAIMS_NONE || json_flag(replicated->record, "has_claims");
 }
 
 bool replicated_is_copied(struct json_object *record)

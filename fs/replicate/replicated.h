@@ -21,11 +21,13 @@
 #include "base/json.h"
 #include "fs/client/tool_target.h"
 #include "fs/protocol/persistent_id.h"
+#include "fs/trees/tool_claims.h"
 #include "fs/trees/tool_tree.h"
 
 #define REPLICATED_RECORDS  ".replication"
 #define REPLICATED_INCOMING ".incoming"
-#define REPLICATED_TREE     "tree" // in it
+#define REPLICATED_TREE     "tree"  // in it
+#define REPLICATED_LINKS    "links" // beside that: its files with several names, by their entries
 
 #define REPLICATED_CONTACT "trusted.lunfs.contact" // of a record's folder; see authority.h
 
@@ -50,7 +52,8 @@ struct replicated_home {
 struct replicated {
     char path[PATH_MAX]; // absolute, without symbolic links
     char key[40];
-    struct persistent_id id; // of the directory; "" if that is missing
+    struct persistent_id id;       // of the directory; "" if that is missing
+    enum tool_claims_scope claims; // that the directory itself is
     struct tool_target volume;
     struct replicated_home home;
     struct tool_directory directory, snapshots, top, records, control; // fd -1: there is none
@@ -93,6 +96,8 @@ bool replicated_forget(struct replicated *replicated);
 
 const char *replicated_role(const struct replicated *replicated);
 bool replicated_is(const struct replicated *replicated, const char *role);
+// Whether its states are snapshots of the claims of Kubernetes (fs/trees/tool_claims.h).
+bool replicated_has_claims(const struct replicated *replicated);
 // Whether the record was made on another volume, of which this one is a copy.
 bool replicated_is_copied(struct json_object *record);
 // False for such a record: it may neither send nor receive.

@@ -267,6 +267,8 @@ static bool begin_promotion(struct replicated *replicated, const char *state, bo
         return false;
     if (!replicated_is(replicated, ROLE_REPLICA))
         return replicated_refuse(replicated, "it is not a replica");
+    if (replicated_has_claims(replicated))
+        return replicated_refuse(replicated, TOOL_CLAIMS_NEED_IMPORT);
     if (!names_contain(states, state))
         return state[0] != '\0' ? replicated_refuse(replicated, "no such state: %s", state)
                                 : replicated_refuse(replicated, "no state has arrived yet");

@@ -29,6 +29,13 @@ static bool check_not_deleted(const struct tool_directory *snapshot, struct text
            tool_tree_refuse(why, snapshot, NULL, "it was deleted during the transfer");
 }
 
+// The same holds for a claim of Kubernetes, whose deletion takes its snapshots along.
+static bool check_still_claim(const struct replicated *source)
+{
+    struct tool_directory now = source->directory;
+    return source->claims != TOOL_CLAIMS_ONE || tool_tree_refresh(&now, source->why);
+}
+
 // `plan` has the members state, base and compares, and to resume also entry and offset.
 static bool send_state(struct replicated *source, struct remote *remote, struct json_object *plan,
                        struct transfer *transfer)
@@ -52,7 +59,8 @@ static bool send_state(struct replicated *source, struct remote *remote, struct 
                     tool_tree_enter(&source->snapshots, base_name, &base, source->why)) &&
                    wire_send_json(&remote->wire, WIRE_BEGIN, json_object_get(plan)) &&
                    tree_send(&tree, &state, &base) && check_not_deleted(&state, source->why) &&
-                   check_not_deleted(&base, source->why) && replicated_holds_lock(source) &&
+                   check_not_deleted(&base, source->why) && check_still_claim(source) &&
+                   replicated_holds_lock(source) &&
                    wire_send(&remote->wire, WIRE_COMMIT, 0, NULL, 0) &&
                    remote_read_answer(remote) &&
                    (names_contain(remote_states(remote), state_name) ||
@@ -117,6 +125,23 @@ static bool send_named(struct replicated *source, struct remote *remote, struct 
     return send_state(source, remote, plan, transfer);
 }
 
+// One tenant's claim must not leave the others without a copy.
+static bool create_state(const struct replicated *source, const char *name,
+                         struct transfer *transfer)
+{
+    struct replicated asking = *source;
+    TEXT(cause, TOOL_TREE_WHY_BYTES);
+    asking.why = &cause;
+    if (states_run(&asking, "create", name))
+        return true;
+    if (source->claims == TOOL_CLAIMS_ALL && faccessat(source->snapshots.fd, name, F_OK, 0) == 0) {
+        text_copy(transfer->lacking, sizeof(transfer->lacking), cause.bytes);
+        return true;
+    }
+    text_add(source->why, "%s", cause.bytes);
+    return false;
+}
+
 static bool send_new(struct replicated *source, struct remote *remote, struct transfer *transfer)
 {
     CLEANUP_JSON struct json_object *states = states_list(source);
@@ -130,11 +155,18 @@ static bool send_new(struct replicated *source, struct remote *remote, struct tr
     if (!state_name_is_valid(name.bytes))
         return replicated_refuse(source, "the numbers of its states are used up");
     replicated_set(source, "unsent", name.bytes);
-    if (!replicated_save(source) || !states_run(source, "create", name.bytes) ||
+    if (!replicated_save(source) || !create_state(source, name.bytes, transfer) ||
         !send_named(source, remote, states, name.bytes, transfer))
         return false;
     replicated_set(source, "unsent", NULL);
     return true;
+}
+
+// An older target would take the further names of a file for empty files.
+static bool check_takes_claims(const struct replicated *source, const struct remote *remote)
+{
+    return !replicated_has_claims(source) || json_flag(remote->answer, "takes_claims") ||
+           replicated_refuse(source, "claims of Kubernetes need 0.5.0 at the target; upgrade it");
 }
 
 static bool end(struct remote *remote, bool is_sent, struct transfer *transfer)
@@ -169,7 +201,8 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
         (*stray == '\0' ||
          replicated_refuse(source, "the replica must have no files; move %.255s away at the target",
                            stray)) &&
-        resume(source, &remote, transfer) && send_new(source, &remote, transfer);
+        check_takes_claims(source, &remote) && resume(source, &remote, transfer) &&
+        send_new(source, &remote, transfer);
     return end(&remote, is_sent, transfer);
 }
 
@@ -224,7 +257,9 @@ static bool check_job(const struct replicated *source)
 struct job_times sender_times(struct json_object *record)
 {
     uint64_t attempt = json_number(record, "attempt_time");
-    bool has_failed = *json_text(record, "error") != '\0' || *json_text(record, "unsent") != '\0';
+    // A state that lacks a claim is not repeated each minute: the target keeps each one for a day.
+    bool has_failed = (*json_text(record, "error") != '\0' && !json_flag(record, "lacks_claims")) ||
+                      *json_text(record, "unsent") != '\0';
     return (struct job_times){
         .rhythm = {.interval_s = MAX(json_number(record, "interval_seconds"), 1)},
         .drifts = true,
@@ -248,8 +283,13 @@ bool sender_run(struct replicated *source, struct transfer *transfer)
                            job_other_runs_encode(job_note_run(&times, now)));
     json_add_number(source->record, "attempt_time", now);
     bool is_sent = send_all(source, transfer);
-    post_change(source, is_sent);
-    replicated_set(source, "error", is_sent ? NULL : why->bytes);
+    bool is_whole = is_sent && *transfer->lacking == '\0';
+    if (is_sent && !is_whole)
+        text_add(why, "%s", transfer->lacking);
+    post_change(source, is_whole);
+    replicated_set(source, "error", is_whole ? NULL : why->bytes);
+    if (source->claims == TOOL_CLAIMS_ALL)
+        json_add_flag(source->record, "lacks_claims", is_sent && !is_whole);
     if (!is_sent) {
         if (transfer->was_refused)
             authority_ask(source);
@@ -263,13 +303,15 @@ bool sender_run(struct replicated *source, struct transfer *transfer)
     if (!replicated_save(source))
         return false;
     states_prune_sent(source, transfer->state.bytes);
-    return true;
+    return is_whole;
 }
 
 // Rule: the source stops being primary before the target starts.
 bool sender_hand_over(struct replicated *source, struct transfer *transfer)
 {
     struct remote remote;
+    if (replicated_has_claims(source))
+        return replicated_refuse(source, TOOL_CLAIMS_NEED_IMPORT);
     transfer->precedes_handover = true;
     if (json_text(source->record, "handover")[0] == '\0' &&
         !(check_job(source) && contents_check_idle(source, &source->directory) &&

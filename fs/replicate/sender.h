@@ -13,9 +13,11 @@ struct transfer {
     struct state_name state, base;
     uint64_t read_bytes, sent_bytes;
     bool has_resumed, was_refused;
+    char lacking[1536]; // why the state lacks some claims of Kubernetes, or ""
 };
 
-// Completes an interrupted transfer, if there is one, and then sends a new snapshot.
+// Completes an interrupted transfer, if there is one, and then sends a new snapshot. It also fails
+// if that has arrived, but lacks some claims of Kubernetes.
 bool sender_run(struct replicated *source, struct transfer *transfer);
 // Sends a last state, demotes the source and promotes the target; or does what is left of that.
 bool sender_hand_over(struct replicated *source, struct transfer *transfer);

@@ -91,13 +91,18 @@ bool names_contain(struct json_object *names, const char *name)
     return false;
 }
 
+static bool add_any(void *names, const struct tool_directory *directory, const char *name,
+                    unsigned char type)
+{
+    (void)directory, (void)type;
+    json_append_text(names, name);
+    return true;
+}
+
 static bool add_name(void *names, const struct tool_directory *directory, const char *name,
                      unsigned char type)
 {
-    (void)directory, (void)type;
-    if (!left_out_is_reserved(name))
-        json_append_text(names, name);
-    return true;
+    return left_out_is_reserved(name) || add_any(names, directory, name, type);
 }
 
 static bool add_state(void *names, const struct tool_directory *directory, const char *name,
@@ -127,6 +132,11 @@ struct json_object *names_of(const struct tool_directory *directory, struct text
     return collect(directory, add_name, why);
 }
 
+struct json_object *names_of_tenant(const struct tool_directory *directory, struct text *why)
+{
+    return collect(directory, add_any, why);
+}
+
 struct json_object *states_list(const struct replicated *replicated)
 {
     return collect(&replicated->snapshots, add_state, replicated->why);
@@ -136,7 +146,8 @@ struct json_object *states_list(const struct replicated *replicated)
 // starts no VM that uses one. A revert only fills a replica, which has no files.
 static bool run_snapshot(const char *action, const char *path, const char *name, struct text *why)
 {
-    const char *const plain[] = {CHILD_SELF, "snapshot", action, "--", path, name, NULL};
+    const char *const plain[] = {CHILD_SELF, "snapshot", action, "--keep-incomplete",
+                                 "--",       path,       name,   NULL};
     const char *const unasked[] = {CHILD_SELF, "snapshot", action, "--ignore-vms",
                                    "--",       path,       name,   NULL};
     return replicate_program_run(strcmp(action, "create") == 0 ? plain : unasked, why);

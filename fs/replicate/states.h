@@ -23,6 +23,8 @@ struct state_name state_name_unique(const char *prefix);
 
 // The entries that a snapshot of the directory would hold. NULL with the reason in `why`.
 struct json_object *names_of(const struct tool_directory *directory, struct text *why);
+// The same with the reserved names, which have no meaning in a tenant's tree.
+struct json_object *names_of_tenant(const struct tool_directory *directory, struct text *why);
 const char *names_at(struct json_object *names, size_t index);
 // "" if there is none.
 const char *names_last(struct json_object *names);
@@ -30,7 +32,8 @@ bool names_contain(struct json_object *names, const char *name);
 
 // NULL with the reason in `replicated->why`.
 struct json_object *states_list(const struct replicated *replicated);
-// Runs `lunfs snapshot ACTION DIRECTORY NAME`, which has its own locks and recovery.
+// Runs `lunfs snapshot ACTION DIRECTORY NAME`, which has its own locks and recovery. A new state
+// that lacks some claims of Kubernetes exists, although this fails.
 bool states_run(const struct replicated *replicated, const char *action, const char *name);
 // For how long a state that has arrived here stays after the next one (rule 126).
 uint64_t states_least_age(struct json_object *record);

@@ -23,8 +23,10 @@
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_clone_tree.h"
 
-// Directories and links count too.
+// Directories and links count too. Each claim of Kubernetes may have as many.
 enum { ENTRIES_MAX = 10 * LUNFS_CLONE_FILES_MAX };
+static_assert((int)TOOL_CLAIMS_NAMES_MAX + 2 < (int)ENTRIES_MAX);
+static_assert((int)TOOL_CLAIMS_DEPTH_MAX + 2 <= (int)TREE_STREAM_DEPTH_MAX);
 
 struct entry {
     const struct tool_directory *parent;
@@ -114,7 +116,10 @@ static bool clone_base(struct tree_receiver *receiver, const struct entry *entry
     errno = ENOENT;
     int folder = receiver->has_origin ? receiver->base : base;
     const char *path = receiver->has_origin ? json_text(entry->fields, "origin") : entry->name;
-    CLEANUP_CLOSE int old = folder >= 0 ? annex_open(folder, path, O_RDONLY) : -1;
+    CLEANUP_CLOSE int old =
+        folder >= 0
+            ? (receiver->is_verbatim ? tool_claims_open : annex_open)(folder, path, O_RDONLY)
+            : -1;
     if (old < 0 && strcmp(from, "seed") == 0)
         return true;
     if (old < 0) {
@@ -135,9 +140,11 @@ static bool clone_base(struct tree_receiver *receiver, const struct entry *entry
 
 static bool open_file(struct tree_receiver *receiver, const struct entry *entry, int base)
 {
-    receiver->file = path_beneath_open(entry->parent->fd, entry->name,
-                                       entry->exists ? O_RDWR : O_RDWR | O_CREAT | O_EXCL,
-                                       entry->exists ? 0 : 0600);
+    receiver->file = entry->exists && receiver->is_verbatim
+                         ? tool_claims_open(entry->parent->fd, entry->name, O_RDWR)
+                         : path_beneath_open(entry->parent->fd, entry->name,
+                                             entry->exists ? O_RDWR : O_RDWR | O_CREAT | O_EXCL,
+                                             entry->exists ? 0 : 0600);
     if (receiver->file < 0)
         return fail(receiver, entry, "cannot create it");
     if (entry->exists)
@@ -195,12 +202,36 @@ static bool answer_digests(struct tree_receiver *receiver, const struct entry *e
     return wire_send(receiver->wire, WIRE_DIGESTS, offset, digests, sizeof(*digests));
 }
 
+// The link of an interrupted transfer may be to a file that has been made again since.
+static bool note_first_name(struct tree_receiver *receiver, const struct entry *entry)
+{
+    TEXT(path, 32);
+    if (!receiver->is_verbatim || !json_flag(entry->fields, "has_links"))
+        return true;
+    text_add(&path, REPLICATED_LINKS "/%llu", (unsigned long long)entry->number);
+    return ((mkdirat(receiver->staging, REPLICATED_LINKS, 0700) == 0 || errno == EEXIST) &&
+            (unlinkat(receiver->staging, path.bytes, 0) == 0 || errno == ENOENT) &&
+            linkat(entry->parent->fd, entry->name, receiver->staging, path.bytes, 0) == 0) ||
+           fail(receiver, entry, "cannot link it");
+}
+
+static bool receive_further_name(struct tree_receiver *receiver, const struct entry *entry)
+{
+    struct wire_frame frame;
+    TEXT(path, 32);
+    text_add(&path, REPLICATED_LINKS "/%llu", json_number(entry->fields, "link"));
+    return (entry->exists ||
+            linkat(receiver->staging, path.bytes, entry->parent->fd, entry->name, 0) == 0 ||
+            fail(receiver, entry, "cannot link it")) &&
+           wire_expect(receiver->wire, WIRE_END, &frame);
+}
+
 static bool receive_file(struct tree_receiver *receiver, const struct entry *entry, int base)
 {
     struct wire_frame frame;
     bool is_written = false;
     receiver->has_origin = strcmp(json_text(entry->fields, "from"), "origin") == 0;
-    if (!entry->is_done && !open_file(receiver, entry, base))
+    if (!entry->is_done && !(open_file(receiver, entry, base) && note_first_name(receiver, entry)))
         return false;
     advance(receiver, entry->number, 0);
     for (;;) {
@@ -239,7 +270,7 @@ static bool receive_special(struct tree_receiver *receiver, const struct entry *
     return wire_receive(receiver->wire, &frame) && finish(receiver, entry, -1, &frame);
 }
 
-static bool is_name(struct json_object *fields)
+static bool is_name(struct json_object *fields, bool is_verbatim)
 {
     struct json_object *member = json_object_object_get(fields, "name");
     if (!json_object_is_type(member, json_type_string))
@@ -248,7 +279,8 @@ static bool is_name(struct json_object *fields)
     size_t length = strlen(name);
     return length > 0 && length <= NAME_MAX &&
            length == (size_t)json_object_get_string_len(member) && strchr(name, '/') == NULL &&
-           strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !left_out_is_reserved(name);
+           strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
+           (is_verbatim || !left_out_is_reserved(name));
 }
 
 static bool receive_entry(struct tree_receiver *receiver, struct entry *entry, int base);
@@ -278,7 +310,7 @@ static bool receive_directory(struct tree_receiver *receiver, struct entry *entr
             return false;
         struct entry child = {&directory, json_text(fields, "name"), fields,
                               .depth = entry->depth + 1};
-        if (!is_name(fields) ||
+        if (!is_name(fields, receiver->is_verbatim && entry->depth > 0) ||
             (previous != NULL && strcmp(json_text(previous, "name"), child.name) >= 0))
             return wire_refuse(wire, "a name is invalid or out of order");
         if (!receive_entry(receiver, &child, base))
@@ -297,7 +329,9 @@ static bool receive_entry(struct tree_receiver *receiver, struct entry *entry, i
     entry->size = json_number(entry->fields, "size");
     entry->exists = entry->number <= receiver->resume.entry;
     entry->is_done = entry->number < receiver->resume.entry;
-    if (entry->number > ENTRIES_MAX || entry->size > INT64_MAX)
+    if (receiver->is_verbatim && entry->depth == 1)
+        receiver->counted_from = entry->number;
+    if (entry->number - receiver->counted_from > ENTRIES_MAX || entry->size > INT64_MAX)
         return wire_refuse(receiver->wire, "too many entries, or too large a file");
     if (!entry->exists && receiver->resume.entry != 0 &&
         !tool_tree_remove(entry->parent, entry->name, true, receiver->wire->why))
@@ -305,6 +339,8 @@ static bool receive_entry(struct tree_receiver *receiver, struct entry *entry, i
     if (entry->depth == 0)
         return S_ISDIR(entry->mode) ? receive_directory(receiver, entry, base)
                                     : wire_refuse(receiver->wire, "the top is not a directory");
+    if (receiver->is_verbatim && json_number(entry->fields, "link") != 0)
+        return receive_further_name(receiver, entry);
     if (S_ISREG(entry->mode))
         return receive_file(receiver, entry, base);
     if (S_ISLNK(entry->mode) || S_ISFIFO(entry->mode))
@@ -319,7 +355,8 @@ static bool receive_entry(struct tree_receiver *receiver, struct entry *entry, i
 bool tree_receive(struct tree_receiver *receiver, const struct tool_directory *parent,
                   const char *name, const struct tool_directory *base)
 {
-    receiver->entry = 0;
+    receiver->entry = receiver->counted_from = 0;
+    receiver->staging = parent->fd;
     receiver->file = -1;
     receiver->base = base->fd;
     receiver->position = receiver->resume;

@@ -134,6 +134,16 @@ static bool send_end(struct tree_sender *sender)
     return wire_send(sender->wire, WIRE_END, 0, NULL, 0);
 }
 
+static bool is_annexed(const struct tree_sender *sender, int directory, const char *name)
+{
+    return sender->firsts == NULL && annex_is_link(directory, name);
+}
+
+static int open_file(const struct tree_sender *sender, int directory, const char *name)
+{
+    return (sender->firsts != NULL ? tool_claims_open : annex_open)(directory, name, O_RDONLY);
+}
+
 // Finds what the receiver has to clone, and the changes from that. A file whose transfer is resumed
 // has no origin: the receiver records no position in one that has.
 static bool find_changes(struct tree_sender *sender, const struct source *source, int namesake,
@@ -141,10 +151,10 @@ static bool find_changes(struct tree_sender *sender, const struct source *source
 {
     if (!contents_changes(sender->replicated, namesake, source->fd, changes))
         return false;
-    const char *origin =
-        !annex_is_link(source->parent->fd, source->name) && sender->entry > sender->resume.entry
-            ? origins_find(sender->origins, changes)
-            : NULL;
+    const char *origin = !is_annexed(sender, source->parent->fd, source->name) &&
+                                 sender->entry > sender->resume.entry
+                             ? origins_find(sender->origins, changes)
+                             : NULL;
     CLEANUP_CLOSE int old =
         origin != NULL ? path_beneath_open(sender->origins->base->fd, origin, O_RDONLY, 0) : -1;
     if (old < 0)
@@ -156,10 +166,11 @@ static bool find_changes(struct tree_sender *sender, const struct source *source
 }
 
 // Files of two volumes cannot be compared.
-static int open_base(int directory, const char *name, const struct stat *after)
+static int open_base(const struct tree_sender *sender, int directory, const char *name,
+                     const struct stat *after)
 {
     struct stat before;
-    int base = directory >= 0 ? annex_open(directory, name, O_RDONLY) : -1;
+    int base = directory >= 0 ? open_file(sender, directory, name) : -1;
     if (base < 0 || (fstat(base, &before) == 0 && before.st_dev == after->st_dev))
         return base;
     close(base);
@@ -169,17 +180,19 @@ static int open_base(int directory, const char *name, const struct stat *after)
 static bool send_file(struct tree_sender *sender, const struct tool_directory *parent,
                       const char *name, const struct stat *status, int base_directory)
 {
-    CLEANUP_CLOSE int file = annex_open(parent->fd, name, O_RDONLY);
+    CLEANUP_CLOSE int file = open_file(sender, parent->fd, name);
     CLEANUP_FREE uint8_t *buffer = aligned_alloc(BUFFER_ALIGNMENT, WIRE_PAYLOAD_BYTES_MAX);
     const struct source source = {parent, name, file, (uint64_t)status->st_size, buffer};
     if (file < 0 || buffer == NULL)
         return fail(sender, &source, "cannot open it");
     // Without a base the whole file is sent, which is right whatever the reason is.
-    CLEANUP_CLOSE int base = open_base(base_directory, name, status);
+    CLEANUP_CLOSE int base = open_base(sender, base_directory, name, status);
     posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM); // read-ahead would read what has not changed
     __attribute__((cleanup(changes_deinit))) struct changes changes = {0};
     CLEANUP_JSON struct json_object *entry = describe(sender, name, status);
     json_add_text(entry, "from", sender->compares ? "seed" : base >= 0 ? "base" : "");
+    if (sender->firsts != NULL && status->st_nlink > 1)
+        json_add_flag(entry, "has_links", true);
     uint64_t offset = sender->entry < sender->resume.entry    ? source.size
                       : sender->entry == sender->resume.entry ? sender->resume.offset
                                                               : 0;
@@ -190,6 +203,22 @@ static bool send_file(struct tree_sender *sender, const struct tool_directory *p
             (sender->compares ? send_differences(sender, &source, offset)
                               : send_changes(sender, &source, &changes, offset))) &&
            send_attributes(sender, &source) && send_end(sender);
+}
+
+// As separate files, the names would each be sent, and count against the tenant's quota.
+static bool send_linked(struct tree_sender *sender, const struct tool_directory *parent,
+                        const char *name, const struct stat *status, int base_directory)
+{
+    TEXT(inode, 24);
+    text_add(&inode, "%llu", (unsigned long long)status->st_ino);
+    uint64_t first = json_number(sender->firsts, inode.bytes);
+    if (first == 0) {
+        json_add_number(sender->firsts, inode.bytes, sender->entry + 1);
+        return send_file(sender, parent, name, status, base_directory);
+    }
+    struct json_object *entry = describe(sender, name, status);
+    json_add_number(entry, "link", first);
+    return wire_send_json(sender->wire, WIRE_ENTRY, entry) && send_end(sender);
 }
 
 static bool send_special(struct tree_sender *sender, const struct tool_directory *parent,
@@ -218,13 +247,14 @@ static bool send_entry(struct tree_sender *sender, const struct tool_directory *
     TOOL_DIRECTORY(directory);
     if (fstatat(parent->fd, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
         return tool_tree_fail(why, parent, name, "cannot examine it");
-    if (S_ISLNK(status.st_mode) && annex_is_link(parent->fd, name)) {
+    if (S_ISLNK(status.st_mode) && is_annexed(sender, parent->fd, name)) {
         CLEANUP_CLOSE int file = annex_open(parent->fd, name, O_PATH);
         if (file < 0 || fstat(file, &status) != 0)
             return tool_tree_fail(why, parent, name, "cannot open it on its volume");
     }
     if (S_ISREG(status.st_mode))
-        return send_file(sender, parent, name, &status, base);
+        return (sender->firsts != NULL && status.st_nlink > 1 ? send_linked : send_file)(
+            sender, parent, name, &status, base);
     if (!S_ISDIR(status.st_mode))
         return send_special(sender, parent, name, &status);
     if (depth == TREE_STREAM_DEPTH_MAX)
@@ -240,7 +270,9 @@ static bool send_directory(struct tree_sender *sender, const struct tool_directo
                            int base, unsigned depth)
 {
     const struct source source = {.parent = directory, .fd = directory->fd};
-    CLEANUP_JSON struct json_object *names = names_of(directory, sender->wire->why);
+    CLEANUP_JSON struct json_object *names =
+        (sender->firsts != NULL && depth > 0 ? names_of_tenant : names_of)(directory,
+                                                                           sender->wire->why);
     bool is_good =
         names != NULL && wire_send_json(sender->wire, WIRE_ENTRY,
                                         describe(sender, directory->name, &directory->status));
@@ -255,8 +287,10 @@ bool tree_send(struct tree_sender *sender, const struct tool_directory *state,
     struct origins origins = {.replicated = sender->replicated, .base = base};
     sender->entry = 0;
     sender->origins = &origins;
+    sender->firsts = replicated_has_claims(sender->replicated) ? json_object_new_object() : NULL;
     bool is_sent = send_directory(sender, state, base->fd, 0);
     sender->origins = NULL;
+    json_object_put(sender->firsts);
     origins_deinit(&origins);
     return is_sent;
 }

@@ -46,10 +46,11 @@ static bool find_claim(const char *file, struct claim *claim)
         return true;
     text_copy(claim->parent, sizeof(claim->parent), path);
     char *end = realpath(file, path) != NULL ? strstr(path, "/" CSI_FOLDER "/") : NULL;
-    bool is_work = end != NULL && strstr(end, "/work/") == end + strlen("/" CSI_FOLDER);
+    const char *below = end != NULL ? end + strlen("/" CSI_FOLDER) : "";
+    bool is_other = strstr(below, "/work/") == below || strstr(below, "/" CSI_CLAIMS "/.") == below;
     for (int level = 0; level < 3 && end != NULL; level++)
         end = strchr(end + 1, '/');
-    *(end != NULL && !is_work ? end : path) = '\0';
+    *(end != NULL && !is_other ? end : path) = '\0';
     if (strcmp(path, claim->directory) == 0)
         return true;
     text_copy(claim->directory, sizeof(claim->directory), path);

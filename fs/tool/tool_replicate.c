@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/protocol/csi_folder.h"
 #include "fs/replicate/authority.h"
 #include "fs/replicate/follow.h"
 #include "fs/replicate/receiver.h"
@@ -125,6 +126,14 @@ static struct json_object *describe(struct replicated *replicated)
     return schedule_describe(replicated->record);
 }
 
+// As an ordinary tree, it would lose names of its tenants, and any of them could stop the job.
+static bool check_not_driver_folder(const struct replicated *source)
+{
+    return strcmp(source->path + strlen(source->volume.name), "/" CSI_FOLDER) != 0 ||
+           replicated_refuse(source,
+                             "for the claims of Kubernetes, name its directory " CSI_CLAIMS);
+}
+
 static int run_add(const struct cli_call *call)
 {
     TEXT(why, TOOL_TREE_WHY_BYTES);
@@ -132,7 +141,7 @@ static int run_add(const struct cli_call *call)
     CLEANUP_JSON struct json_object *settings = json_object_new_object();
     if (!parse_settings(call, settings, &why))
         return cli_refuse(call, "%s", why.bytes);
-    if (!replicated_open(&source, call->operands[0]) ||
+    if (!replicated_open(&source, call->operands[0]) || !check_not_driver_folder(&source) ||
         !replicated_lock(&source, REPLICATED_LOCK_WAIT_S) || !replicated_check_own(&source) ||
         !roles_recover(&source))
         return fail(&why);

@@ -23,6 +23,7 @@
 #include "fs/protocol/persistent_id.h"
 #include "fs/tool/tool_serve.h"
 #include "fs/trees/tool_attributes.h"
+#include "fs/trees/tool_claims.h"
 #include "fs/trees/tool_clone_tree.h"
 #include "fs/trees/tool_members.h"
 #include "fs/trees/tool_path.h"
@@ -37,6 +38,7 @@ struct snapshot {
     struct tool_directory directory; // that the snapshots are of
     struct tool_directory snapshots; // in it; not open if there is none
     const char *only;                // the file, if it is one
+    enum tool_claims_scope claims;
     const char *name;
     struct tool_locks locks;
     int lock; // of `snapshots`, or -1
@@ -62,14 +64,20 @@ static bool open_snapshots(struct snapshot *snapshot)
 
 // --- the lock ------------------------------------------------------------------------------------
 
+static bool remove_partial(const struct snapshot *snapshot, const char *name, struct text *why)
+{
+    return snapshot->claims != TOOL_CLAIMS_NONE
+               ? tool_claims_remove(&snapshot->snapshots, name, why)
+               : tool_tree_remove(&snapshot->snapshots, name, true, why);
+}
+
 // Under the lock, what is partial was left by a command that has died.
 static bool remove_leftover(void *context, const struct tool_directory *snapshots, const char *name,
                             unsigned char type)
 {
     TEXT(why, TOOL_TREE_WHY_BYTES);
-    (void)context, (void)type;
-    if (left_out_is_hidden_name(name, TOOL_CLONE_PARTIAL) &&
-        !tool_tree_remove(snapshots, name, true, &why))
+    (void)snapshots, (void)type;
+    if (left_out_is_hidden_name(name, TOOL_CLONE_PARTIAL) && !remove_partial(context, name, &why))
         tool_warn("%s", why.bytes);
     return true;
 }
@@ -81,7 +89,8 @@ static bool lock_and_clean_up(struct snapshot *snapshot)
         return false;
     snapshot->lock =
         tool_lock_take(&snapshot->locks, &snapshot->snapshots, TOOL_SNAPSHOT_LOCK, why);
-    if (snapshot->lock < 0 || !tool_tree_visit(&snapshot->snapshots, remove_leftover, NULL, why))
+    if (snapshot->lock < 0 ||
+        !tool_tree_visit(&snapshot->snapshots, remove_leftover, snapshot, why))
         return false;
     tool_revert_recover(&snapshot->directory, &snapshot->snapshots);
     return tool_tree_refresh(&snapshot->directory, why);
@@ -172,6 +181,19 @@ static bool mark(const struct tool_directory *staged, struct text *why)
     return result == 0 || tool_tree_fail(why, staged, NULL, "cannot record its identity");
 }
 
+static bool fill(const struct snapshot *snapshot, struct tool_clone *clone,
+                 const struct tool_directory *staged, struct text *lacking)
+{
+    struct text *why = snapshot->why;
+    if (snapshot->claims != TOOL_CLAIMS_NONE)
+        return tool_claims_fill(&snapshot->directory, snapshot->claims, staged,
+                                cli_has(snapshot->call, "keep-incomplete") ? lacking : NULL, why) &&
+               tool_claims_protect(staged, why);
+    return tool_members_fill(snapshot->call, clone, staged) &&
+           (snapshot->only != NULL || tool_snapshot_vm_check(&snapshot->directory, staged, why)) &&
+           tool_tree_visit(staged, protect_entry, why, why);
+}
+
 static bool create_locked(struct snapshot *snapshot, const char *name)
 {
     struct text *why = snapshot->why;
@@ -179,17 +201,18 @@ static bool create_locked(struct snapshot *snapshot, const char *name)
     struct tool_clone_name partial = tool_clone_hidden_name(name, TOOL_CLONE_PARTIAL);
     TOOL_DIRECTORY(staged);
     TEXT(ignored, 1);
+    TEXT(lacking, 1024);
     bool is_made =
         tool_clone_check_free(&snapshot->snapshots, name, why) &&
-        tool_clone_survey(&clone, &snapshot->locks) &&
+        (snapshot->claims != TOOL_CLAIMS_NONE || tool_clone_survey(&clone, &snapshot->locks)) &&
         tool_clone_stage(&snapshot->snapshots, partial.bytes, &staged, why) && mark(&staged, why) &&
-        tool_members_fill(snapshot->call, &clone, &staged) &&
-        (snapshot->only != NULL || tool_snapshot_vm_check(&snapshot->directory, &staged, why)) &&
-        tool_tree_visit(&staged, protect_entry, why, why) && holds_lock(snapshot, why) &&
+        fill(snapshot, &clone, &staged, &lacking) && holds_lock(snapshot, why) &&
         tool_clone_publish(&clone, &staged, name);
     if (!is_made && holds_lock(snapshot, &ignored))
-        tool_tree_remove(&snapshot->snapshots, partial.bytes, true, &ignored);
-    return is_made;
+        remove_partial(snapshot, partial.bytes, &ignored);
+    if (is_made && lacking.length > 0)
+        text_add(why, "all claims of Kubernetes were copied except these: %s", lacking.bytes);
+    return is_made && lacking.length == 0;
 }
 
 static bool create(struct snapshot *snapshot)
@@ -292,6 +315,8 @@ static bool delete_one(struct snapshot *snapshot)
 static bool revert(struct snapshot *snapshot)
 {
     TOOL_DIRECTORY(named);
+    if (snapshot->claims != TOOL_CLAIMS_NONE)
+        return tool_tree_refuse(snapshot->why, &snapshot->directory, NULL, TOOL_CLAIMS_NEED_IMPORT);
     if (!open_named(snapshot, lock_and_clean_up, &named))
         return false;
     if (!cli_has(snapshot->call, "ignore-vms") &&
@@ -421,7 +446,8 @@ static bool find_target(const char *target, struct tool_path_parts *parts,
     size_t length = strlen(target);
     if (length == 0 || target[length - 1] == '/' || tool_path_split(target, parts) != 0 ||
         (stat(target, &found) == 0 && S_ISDIR(found.st_mode)))
-        return tool_tree_open(target, true, &snapshot->directory, snapshot->why);
+        return tool_tree_open(target, true, &snapshot->directory, snapshot->why) &&
+               tool_claims_find(&snapshot->directory, &snapshot->claims, snapshot->why);
     snapshot->only = parts->name;
     return tool_tree_open(parts->parent, true, &snapshot->directory, snapshot->why);
 }
@@ -488,7 +514,11 @@ static const struct cli_command create_command = {
     .summary = "Create a snapshot and print its name",
     .notes = "The default NAME is the current time.",
     .examples = "lunfs snapshot create /vm/guest1 before-update\n",
-    .options = {tool_members_options, id_options, tool_locks_options, cli_json_options},
+    .options = {CLI_OPTIONS({.name = "keep-incomplete",
+                             .help = "For replication: if some claims of Kubernetes cannot be "
+                                     "cloned, fail but keep the snapshot of the others",
+                             .is_hidden = true}),
+                tool_members_options, id_options, tool_locks_options, cli_json_options},
     .run = run_snapshot,
     .id = CREATE,
 };

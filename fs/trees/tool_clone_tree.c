@@ -22,7 +22,7 @@
 #include "fs/protocol/copying/file_copy.h"
 #include "fs/protocol/csi_folder.h"
 #include "fs/trees/tool_attributes.h"
-#include "fs/trees/tool_path.h"
+#include "fs/trees/tool_claims.h"
 #include "fs/trees/tool_tree_stamp.h"
 
 // Beside a verbatim clone while it is filled: a link to the copy of each file that has several
@@ -303,21 +303,12 @@ static bool add_open_file(const struct level *level, struct tool_clone_entry *en
                                                                    : add_clone(level, entry, from);
 }
 
-// All users of a tenant's tree are that tenant, so one may have a link to another's file.
-static int open_foreign_link(struct tool_clone_entry *entry)
-{
-    CLEANUP_CLOSE int found = tool_tree_peek(entry->directory->fd, entry->name, &entry->status);
-    if (found < 0 || !S_ISREG(entry->status.st_mode))
-        return found < 0 ? -errno : -ENXIO;
-    int file = open(tool_path_of_fd(found).bytes, O_RDONLY | O_CLOEXEC);
-    return file >= 0 ? file : -errno;
-}
-
 static bool add_file(const struct level *level, struct tool_clone_entry *entry)
 {
-    CLEANUP_CLOSE int from = path_beneath_open(entry->directory->fd, entry->name, O_RDONLY, 0);
-    if (from == -EMLINK && level->clone->is_verbatim)
-        from = open_foreign_link(entry);
+    int directory = entry->directory->fd;
+    CLEANUP_CLOSE int from = level->clone->is_verbatim
+                                 ? tool_claims_open(directory, entry->name, O_RDONLY)
+                                 : path_beneath_open(directory, entry->name, O_RDONLY, 0);
     return add_open_file(level, entry, from);
 }
 

@@ -5,20 +5,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/fs.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
-#include "base/host/path_beneath.h"
 #include "fs/csi/store/content.h"
 #include "fs/protocol/persistent_id.h"
-#include "fs/trees/tool_tree.h"
+#include "fs/trees/tool_claims.h"
 
 #define WORK "work"
-
-enum { LEVELS_PER_PASS = 256 };
 
 static const char *new_name(int64_t lock)
 {
@@ -38,50 +33,6 @@ static int open_folder(const struct csi_volume *volume, const char *name, struct
     return folder;
 }
 
-struct pruning {
-    int top;
-    bool has_moved;
-    struct text *why;
-};
-
-// A pod can protect directories, and nest them without limit. What is too deep for one pass moves
-// to the top.
-static bool prune(void *context, const struct tool_directory *parent, const char *name,
-                  unsigned char type)
-{
-    struct pruning *pruning = context;
-    TOOL_DIRECTORY(directory);
-    if (type != DT_DIR)
-        return true;
-    if (!tool_tree_enter(parent, name, &directory, pruning->why))
-        return false;
-    if ((tool_tree_flags(directory.fd) & (FS_IMMUTABLE_FL | FS_APPEND_FL)) != 0 &&
-        ioctl(directory.fd, FS_IOC_SETFLAGS, &(int){0}) != 0)
-        return tool_tree_fail(pruning->why, parent, name, "cannot clear its flags");
-    if (directory.depth == LEVELS_PER_PASS) {
-        pruning->has_moved = true;
-        return renameat(parent->fd, name, pruning->top, new_name(0)) == 0 ||
-               tool_tree_fail(pruning->why, parent, name, "cannot move it");
-    }
-    return tool_tree_visit(&directory, prune, pruning, pruning->why) &&
-           (path_beneath_remove_tree(parent->fd, name, name) == 0 ||
-            tool_tree_fail(pruning->why, parent, name, "cannot remove it"));
-}
-
-static bool remove_subdirectories(int directory, const char *name, struct text *why)
-{
-    struct tool_directory top = {.name = csi_text(WORK "/%s", name), .fd = directory};
-    struct pruning pruning = {directory, true, why};
-    if (fstat(directory, &top.status) != 0)
-        return csi_fail_errno(why, "cannot examine %s", top.name);
-    while (pruning.has_moved) {
-        pruning.has_moved = false;
-        if (!tool_tree_visit(&top, prune, &pruning, why))
-            return csi_fail_as(why, errno);
-    }
-    return true;
-}
-
 // Once the files are gone, the project's number may be another claim's.
 static bool remove_work(const struct csi_volume *volume, int work, const char *name,
                         struct text *why)
@@ -93,13 +44,10 @@ static bool remove_work(const struct csi_volume *volume, int work, const char *n
         faccessat(directory, CSI_DATA, F_OK, 0) == 0 &&
         !csi_content_limit(volume, record.project, 0, &cause))
         csi_log("the project %u keeps its limit: %s", record.project, cause.bytes);
-    int result = path_beneath_remove_tree(work, name, name);
-    if (result == -ENAMETOOLONG || result == -EPERM) {
-        if (!remove_subdirectories(directory, name, why))
-            return false;
-        result = path_beneath_remove_tree(work, name, name);
-    }
-    return result == 0 || csi_fail_errno(why, "cannot remove " WORK "/%s", name);
+    struct tool_directory folder = {.name = WORK, .fd = work};
+    if (fstat(work, &folder.status) != 0)
+        return csi_fail_errno(why, "cannot examine the folder " WORK);
+    return tool_claims_remove(&folder, name, why) || csi_fail_as(why, errno);
 }
 
 static bool discard(const struct csi_volume *volume, int work, const char *path, int64_t lock,

@@ -14,6 +14,7 @@
 #include "base/cli/value.h"
 #include "base/host/descriptors.h"
 #include "base/host/paths.h"
+#include "fs/csi/import.h"
 #include "fs/csi/methods.h"
 
 #define SOCKET       "/var/lib/kubelet/plugins/" CSI_DRIVER_NAME "/csi.sock"
@@ -193,7 +194,7 @@ static const struct cli_command controller_command = {
 static const struct cli_program program = {
     .root = {.name = "lunfs-csi",
              .summary = "Serve the volume claims of Kubernetes from lunfs volumes",
-             .subcommands = CLI_COMMANDS(&node_command, &controller_command)},
+             .subcommands = CLI_COMMANDS(&node_command, &controller_command, &csi_import_command)},
     .usage_exit_code = EXIT_USAGE,
 };
 

@@ -393,11 +393,27 @@ int vhd_posix_folder(const struct vhd_file *file)
     return opened_file(file)->walk.folder;
 }
 
-int vhd_posix_capacity(const char *path, enum vhd_content named, uint64_t *bytes)
+static int open_unlocked(const char *path, struct vhd_file **file)
 {
     struct vhd_posix_opener opener;
-    struct vhd_file *file;
     vhd_posix_opener_init(&opener, VHD_POSIX_NO_LOCK);
-    int result = open_file(&opener.opener, NULL, path, false, &file);
+    return open_file(&opener.opener, NULL, path, false, file);
+}
+
+int vhd_posix_probe(const char *path, enum vhd_content named, struct vhd_probe *probe)
+{
+    struct vhd_file *file = NULL;
+    int result = open_unlocked(path, &file);
+    if (result < 0)
+        return result;
+    result = vhd_probe(file, named, probe);
+    vhd_file_close(file);
+    return result;
+}
+
+int vhd_posix_capacity(const char *path, enum vhd_content named, uint64_t *bytes)
+{
+    struct vhd_file *file = NULL;
+    int result = open_unlocked(path, &file);
     return result < 0 ? result : vhd_probe_capacity(file, named, bytes);
 }

@@ -38,5 +38,7 @@ int vhd_posix_commit(struct vhd_file *file);
 int vhd_posix_descriptor(const struct vhd_file *file);
 int vhd_posix_folder(const struct vhd_file *file);
 
-// vhd_probe_capacity of a file or block device, which may be in use. No other file is opened.
+// vhd_probe and vhd_probe_capacity of a file or block device, which may be in use. No other file is
+// opened.
+int vhd_posix_probe(const char *path, enum vhd_content named, struct vhd_probe *probe);
 int vhd_posix_capacity(const char *path, enum vhd_content named, uint64_t *bytes);

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/draft.h"
+#include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/space/full_volume.h"
 #include "fs/protocol/csi_folder.h"
@@ -22,6 +23,14 @@ const char *csi_kind_name(enum csi_kind kind)
     static const char *const names[CSI_KIND_COUNT] = {"block", "migratable", "ext4", "xfs",
                                                       "directory"};
     return names[kind];
+}
+
+enum csi_kind csi_kind_parse(const char *name)
+{
+    enum csi_kind kind = 0;
+    while (kind < CSI_KIND_COUNT && strcmp(csi_kind_name(kind), name) != 0)
+        kind++;
+    return kind;
 }
 
 bool csi_kind_is_formatted(enum csi_kind kind)
@@ -69,6 +78,7 @@ void csi_claim_init(struct csi_claim *claim, struct csi_volume *volume, const ch
                                 .id = csi_text("%s:%s", volume->name, key),
                                 .key = key,
                                 .path = csi_text("%s/%s", folder, key),
+                                .disk = CSI_DISK,
                                 .directory = -1,
                                 .record = {.source = "", .namespace = "", .name = ""}};
 }
@@ -90,12 +100,13 @@ bool csi_claim_parse(struct csi_claim *claim, const char *folder, const char *id
 bool csi_record_read(int directory, struct csi_record *record)
 {
     char bytes[4096];
-    CLEANUP_CLOSE int file = openat(directory, CSI_RECORD, O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int file = path_beneath_open(directory, CSI_RECORD, O_RDONLY, 0);
     ssize_t length = file >= 0 ? read(file, bytes, sizeof(bytes)) : -1;
     if (length < 0)
         return false;
     struct json_object *stored = json_record_decode(bytes, (size_t)length);
-    *record = (struct csi_record){.size_bytes = json_number(stored, "size_bytes"),
+    *record = (struct csi_record){.kind = csi_kind_parse(json_text(stored, "kind")),
+                                  .size_bytes = json_number(stored, "size_bytes"),
                                   .created_ns = json_number(stored, "created_ns"),
                                   .project = (uint32_t)json_number(stored, "project"),
                                   .source = json_text(stored, "source"),
@@ -103,9 +114,6 @@ bool csi_record_read(int directory, struct csi_record *record)
                                   .name = json_text(stored, "name"),
                                   .overcommit_percent =
                                       (uint32_t)json_number(stored, "overcommit_percent")};
-    while (record->kind < CSI_KIND_COUNT &&
-           strcmp(csi_kind_name(record->kind), json_text(stored, "kind")) != 0)
-        record->kind++;
     errno = EBADMSG;
     return json_number(stored, "version") == RECORD_VERSION && record->kind < CSI_KIND_COUNT &&
            record->size_bytes > 0;
@@ -213,7 +221,8 @@ Volume *csi_claim_describe(const struct csi_claim *claim)
     nodes->segments = csi_list_of(csi_volume_label(claim->volume));
     volume->volume_id = claim->id;
     volume->capacity_bytes = (int64_t)claim->record.size_bytes;
-    volume->content_source = *claim->record.source != '\0' ? describe_source(claim) : NULL;
+    volume->content_source =
+        strchr(claim->record.source, '/') != NULL ? describe_source(claim) : NULL;
     volume->n_accessible_topology = 1;
     volume->accessible_topology = csi_list_of(nodes);
     return volume;

@@ -4,11 +4,9 @@
 #pragma once
 
 #include "fs/csi/store/volume.h"
+#include "fs/protocol/csi_folder.h"
 
-#define CSI_CLAIMS    "claims"
-#define CSI_SNAPSHOTS "snapshots"
-#define CSI_DISK      "disk"
-#define CSI_DATA      "data"
+#define CSI_IMPORTED "import"
 
 enum csi_kind { CSI_BLOCK, CSI_MIGRATABLE, CSI_EXT4, CSI_XFS, CSI_DIRECTORY, CSI_KIND_COUNT };
 
@@ -17,7 +15,7 @@ struct csi_record {
     uint64_t size_bytes; // a disk's file gets it from the host that owns the disk
     uint64_t created_ns;
     uint32_t project;             // of a directory claim; else 0
-    const char *source;           // the `path` of what it is a clone of, or ""
+    const char *source;           // the `path` of what it is a clone of, CSI_IMPORTED, or ""
     const char *namespace, *name; // in Kubernetes; "" if its sidecar did not say
     uint32_t overcommit_percent;  // of its class; 0: no limit
 };
@@ -27,12 +25,15 @@ struct csi_claim {
     const char *folder; // CSI_CLAIMS or CSI_SNAPSHOTS
     char *id;
     const char *key;
-    const char *path; // FOLDER/KEY
+    const char *path; // FOLDER/KEY; absolute for the source of an import
+    const char *disk; // the name of its disk
     int directory;    // once it is read; -1: it does not exist
     struct csi_record record;
 };
 
 const char *csi_kind_name(enum csi_kind kind);
+// CSI_KIND_COUNT if it is none.
+enum csi_kind csi_kind_parse(const char *name);
 bool csi_kind_is_formatted(enum csi_kind kind);
 
 // The key for the name in a request. NULL if that is invalid.

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/child.h"
+#include "base/host/path_beneath.h"
 #include "fs/protocol/csi_folder.h"
 #include "fs/trees/tool_clone_tree.h"
 
@@ -28,8 +29,14 @@ static bool clone_disk(const struct csi_claim *claim, const struct csi_claim *so
                        struct text *why)
 {
     struct tool_directory from, to;
-    struct tool_clone clone = {.source = &from, .only = CSI_DISK, .why = why};
+    CLEANUP_CLOSE int disk = path_beneath_open(source->directory, source->disk, O_RDONLY, 0);
+    struct tool_clone clone = {.source = &from,
+                               .extras = &(struct tool_clone_extra){disk, CSI_DISK},
+                               .extra_count = 1,
+                               .has_only_extras = true,
+                               .why = why};
     return (as_tree(source, &from, why) && as_tree(claim, &to, why) &&
+            (disk >= 0 || tool_tree_fail(why, &from, source->disk, "cannot open it")) &&
             tool_clone_fill(&clone, &to)) ||
            csi_fail_as(why, errno);
 }

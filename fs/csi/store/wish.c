@@ -10,7 +10,8 @@
 enum { BLOCK_BYTES = 4096, MEBIBYTE = 1 << 20, DEFAULT_BYTES = 1 << 30 };
 enum { NAMESPACE_BYTES_MAX = 63, NAME_BYTES_MAX = 253 };
 
-#define SIDECAR_PREFIX "csi.storage.k8s.io/"
+#define SIDECAR_PREFIX  "csi.storage.k8s.io/"
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789.-"
 
 static const char *trimmed(const char *text)
 {
@@ -52,9 +53,24 @@ static bool is_metadata(const char *key, const char *what)
            strcmp(key, csi_text(SIDECAR_PREFIX "volumesnapshot/%s", what)) == 0;
 }
 
+// Parts of letters, digits and hyphens, between dots. None begins or ends with a hyphen.
+static bool is_name(const char *text, size_t length_max)
+{
+    size_t length = strspn(text, NAME_CHARACTERS);
+    const char *dotted = csi_text(".%s.", text);
+    return text[length] == '\0' && length <= length_max && strstr(dotted, "..") == NULL &&
+           strstr(dotted, ".-") == NULL && strstr(dotted, "-.") == NULL;
+}
+
+bool csi_wish_is_label(const char *namespace, const char *name)
+{
+    return is_name(namespace, NAMESPACE_BYTES_MAX) && strchr(namespace, '.') == NULL &&
+           is_name(name, NAME_BYTES_MAX);
+}
+
 static bool read_name(const char *value, size_t length_max, const char **name, struct text *why)
 {
-    size_t length = strspn(value, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+    size_t length = strspn(value, NAME_CHARACTERS);
     *name = value;
     return (value[length] == '\0' && length <= length_max) ||
            csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT, "'%.300s' is no name of Kubernetes", value);

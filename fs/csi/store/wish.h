@@ -15,6 +15,8 @@ struct csi_class {
 
 bool csi_wish_read_class(Pair *const *parameters, size_t count, struct csi_class *class,
                          struct text *why);
+// Whether Kubernetes accepts them for a claim.
+bool csi_wish_is_label(const char *namespace, const char *name);
 // Whether there is at least one, and none lacks a field.
 bool csi_wish_check_complete(Capability *const *capabilities, size_t count, struct text *why);
 // Whether the claim can be used in this way. Fails with `code`.

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -111,6 +112,33 @@ void mount_type_record_origin(unsigned connection, const char *directory)
         chmod(ORIGINS, 0755);
     unlink(link.bytes);
     (void)!symlink(directory, link.bytes); // without it, the first of the mounts counts
+}
+
+// With `entry` it is added, else that of `directory` is removed. libmount locks the file.
+static int update_user_table(const char *directory, struct libmnt_fs *entry)
+{
+    struct libmnt_update *update = mnt_new_update();
+    CHECK(update != NULL);
+    int result = mnt_update_set_fs(update, 0, entry == NULL ? directory : NULL, entry);
+    if (result == 0)
+        result = mnt_update_table(update, NULL);
+    mnt_free_update(update);
+    return result;
+}
+
+int mount_type_ask_for_helper(const char *device, const char *directory, bool is_left_to_mount)
+{
+    if (access("/sbin/umount.fuse.lunfs", X_OK) != 0)
+        return 0;
+    int result = update_user_table(directory, NULL);
+    if (result != 0 || is_left_to_mount)
+        return result;
+    struct libmnt_fs *entry = mnt_new_fs();
+    CHECK(entry != NULL && mnt_fs_set_source(entry, device) == 0 &&
+          mnt_fs_set_target(entry, directory) == 0 && mnt_fs_set_attributes(entry, "lunfs") == 0);
+    result = update_user_table(directory, entry);
+    mnt_unref_fs(entry);
+    return result;
 }
 
 bool mount_type_read_origin(unsigned connection, char directory[PATH_MAX])

@@ -60,3 +60,9 @@ bool mount_type_is_volume_throughout(const char *path);
 // outlast it. So that is recorded, by the number of the FUSE connection: its minor device number.
 void mount_type_record_origin(unsigned connection, const char *directory);
 bool mount_type_read_origin(unsigned connection, char directory[PATH_MAX]);
+
+// umount(8) takes a mount that is not in /run/mount/utab for a plain "fuse" one. It then skips
+// umount.fuse.lunfs, and returns while the daemon is still writing. This replaces the directory's
+// entry. `is_left_to_mount`: it only removes a stale one, because mount(8) will add its own, as it
+// does for _netdev. Does nothing if the helper is not installed. 0 or a negative errno.
+int mount_type_ask_for_helper(const char *device, const char *directory, bool is_left_to_mount);

@@ -51,6 +51,7 @@ enum { SILENT_PATIENCE_MS = 2000, LEAVE_PATIENCE_MS = 30000, RELEASE_PATIENCE_MS
 struct invocation {
     struct mount_options options;
     bool foreground;
+    bool has_netdev;          // among the options
     const char *what, *where; // as given
     char *device, *directory; // absolute
     dev_t device_number;      // by which a renamed device is found; 0: it is a file
@@ -125,9 +126,11 @@ static int take_call(const struct cli_call *call, struct invocation *invocation)
     TEXT(why, 512);
     mount_options_init(&invocation->options);
     for (int i = 0; i < call->given_count; i++) {
-        if (call->given[i].option->id == OPTION_LIST &&
-            !mount_options_parse(&invocation->options, call->given[i].value, &why))
+        if (call->given[i].option->id != OPTION_LIST)
+            continue;
+        if (!mount_options_parse(&invocation->options, call->given[i].value, &why))
             return fail(MOUNT_EXIT_USAGE, "%s", why.bytes);
+        invocation->has_netdev |= mount_has_option(call->given[i].value, "_netdev");
     }
     if (!mount_options_verify(&invocation->options, &why))
         return fail(MOUNT_EXIT_USAGE, "%s", why.bytes);
@@ -247,6 +250,14 @@ static void refuse_second(const struct invocation *invocation, const struct run_
              holder->directory, (int)holder->pid);
 }
 
+static void ask_for_unmount_helper(const struct invocation *invocation)
+{
+    int result = mount_type_ask_for_helper(invocation->device, invocation->directory,
+                                           invocation->has_netdev);
+    if (result != 0)
+        fail(0, "warning: cannot update /run/mount/utab, so only `umount -c` waits for the volume");
+}
+
 // True if a bind mount has kept the volume's daemon, whose mount is now back in its place.
 static bool has_restored_mount(const struct invocation *invocation)
 {
@@ -260,12 +271,14 @@ static bool has_restored_mount(const struct invocation *invocation)
         return false;
     int result = bind_mount_restore_origin(uuid, invocation->device, directory,
                                            mount_options_kernel_flags(&invocation->options));
-    if (result == 0)
+    if (result == 0) {
+        ask_for_unmount_helper(invocation);
         fail(0, "%s keeps its daemon and its earlier options, because of the bind mount %s",
              directory, where.bytes);
-    else if (result != -ENOTCONN)
+    } else if (result != -ENOTCONN) {
         fail(0, "cannot mount %s beside the bind mount %s: %s", directory, where.bytes,
              strerror(-result));
+    }
     return result == 0;
 }
 
@@ -558,6 +571,8 @@ int main(int argc, char **argv)
         exit_code = measure(&invocation);
     if (exit_code == MOUNT_EXIT_OK && !has_restored_mount(&invocation)) {
         int run_lock = take_run_lock(&invocation);
+        if (run_lock >= 0)
+            ask_for_unmount_helper(&invocation);
         exit_code = run_lock < 0 ? -run_lock : serve(&invocation, run_lock);
     }
     free(invocation.device);

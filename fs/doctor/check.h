@@ -20,6 +20,7 @@ enum check_flag {
     NEEDS_NODES = 1 << 5,    // the volume's `nodes`
     NEEDS_DEVICE = 1 << 6,   // the volume's `device`
     NEEDS_COROSYNC = 1 << 7, // a running corosync
+    WALKS_FILES = 1 << 8,    // unless it was asked for by name, check_allows_walk must agree
 };
 
 struct check {
@@ -37,6 +38,9 @@ void check_finding(enum check_level level, const char *format, ...)
 void check_remedy(const char *format, ...) __attribute__((format(printf, 1, 2)));
 // Reports that the check was skipped for lack of privileges.
 void check_denied(void);
+
+// False after a note: the volume has many files, and is not short of space.
+bool check_allows_walk(const struct volume_facts *volume, const char *name);
 
 struct device_stack;
 // Reads the stack of a volume's LUN. False if it has no device, or after reporting a skipped check.

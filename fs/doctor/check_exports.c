@@ -91,7 +91,7 @@ const struct check exports_checks[] = {
     {"exports.direct", "Block exports are on the direct path", FOR_MOUNT | NEEDS_INFO,
      check_direct},
     {"exports.orphans", "Each device on the direct path has a daemon", 0, check_orphans},
-    {"exports.owners", "Each disk that a node owns has an export", FOR_MOUNT | NEEDS_INFO,
-     check_owners},
+    {"exports.owners", "Each disk that a node owns has an export",
+     FOR_MOUNT | NEEDS_INFO | WALKS_FILES, check_owners},
     {0},
 };

@@ -21,6 +21,7 @@ enum {
     FRAGMENTS_MIN = 256, // and one for each MiB of the disk
     NAMED_MAX = 10,
     SEARCH_MS = 4000,
+    UNASKED_FILES_MAX = 2000,
 };
 
 #define MAKE_ROOM                                                                                  \
@@ -66,6 +67,36 @@ static bool can_walk(const struct volume_facts *volume)
             return false;
     }
     return json_flag(nodes, "running") && json_count(nodes, "why") == 0;
+}
+
+struct counting {
+    struct file_walk walk; // first
+    size_t count;
+};
+
+static bool count_files(struct file_walk *walk, const struct walked_directory *,
+                        const struct walked_file *, size_t count)
+{
+    struct counting *counting = (struct counting *)walk;
+    counting->count += count;
+    return counting->count <= UNASKED_FILES_MAX;
+}
+
+// The check itself meets any error again, and reports it.
+bool check_allows_walk(const struct volume_facts *volume, const char *name)
+{
+    struct json_object *space = volume_facts_answer(volume, "df");
+    struct counting counting = {
+        .walk = {.deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + SEARCH_MS, .visit = count_files}};
+    if (geteuid() != 0 || !can_walk(volume) || json_number(space, "size_bytes") == 0 ||
+        percent_used(space) >= PERCENT_TIGHT)
+        return true;
+    if (file_walk_run(&counting.walk, volume->directory) != -ETIMEDOUT &&
+        counting.count <= UNASKED_FILES_MAX)
+        return true;
+    check_finding(CHECK_NOTE, "not checked, because the volume has many files");
+    check_remedy("Run `lunfs doctor --only %s`.", name);
+    return false;
 }
 
 // Thin provisioning is usually intended, and snapshots add to the sum, so this is a problem only
@@ -281,11 +312,11 @@ static void check_unreadable(const struct host_facts *host, const struct volume_
 const struct check space_checks[] = {
     {"space.full", "The volume is less than 90% full", FOR_MOUNT | NEEDS_INFO, check_full},
     {"space.overcommitted", "The volume can hold its thin files at their full size",
-     FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_overcommitted},
-    {"space.thick", "No thick disk depends on free space", FOR_MOUNT | NEEDS_INFO | NEEDS_NODES,
-     check_thick},
+     FOR_MOUNT | NEEDS_INFO | NEEDS_NODES | WALKS_FILES, check_overcommitted},
+    {"space.thick", "No thick disk depends on free space",
+     FOR_MOUNT | NEEDS_INFO | NEEDS_NODES | WALKS_FILES, check_thick},
     {"space.fragmented", "No disk would gain much from lunfs defrag",
-     FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_fragmented},
+     FOR_MOUNT | NEEDS_INFO | NEEDS_NODES | WALKS_FILES, check_fragmented},
     {"space.damage", "The volume is not marked as damaged", FOR_VOLUME | NEEDS_INFO, check_damage},
     {"space.adopted", "The volume is on its own LUN", FOR_MOUNT | NEEDS_INFO, check_adopted},
     {"space.unreadable", "This host has met no unreadable data", FOR_MOUNT | NEEDS_NODES,

@@ -76,6 +76,7 @@ struct job {
     const struct check *check;
     const struct host_facts *host;
     const struct volume_facts *volume;
+    bool is_named;
 };
 
 static bool has_volume_facts(const struct volume_facts *volume, unsigned flags)
@@ -110,7 +111,9 @@ static int run_job(const void *context)
     const struct job *job = context;
     unsigned flags = job->check->flags;
     if ((job->volume == NULL || has_volume_facts(job->volume, flags)) &&
-        ((flags & NEEDS_COROSYNC) == 0 || has_corosync(job->host)))
+        ((flags & NEEDS_COROSYNC) == 0 || has_corosync(job->host)) &&
+        ((flags & WALKS_FILES) == 0 || job->is_named ||
+         check_allows_walk(job->volume, job->check->name)))
         job->check->run(job->host, job->volume);
     return 0;
 }
@@ -178,7 +181,8 @@ static size_t list_jobs(const struct host_facts *host, const struct examine_filt
             is_listed(check, &filter->skip))
             continue;
         for (size_t j = 0; j <= host->volume_count; j++) {
-            struct job job = {check, host, j > 0 ? &host->volumes[j - 1] : NULL};
+            struct job job = {check, host, j > 0 ? &host->volumes[j - 1] : NULL,
+                              filter->only.count > 0};
             if (!applies(&job))
                 continue;
             *jobs = memory_resize(*jobs, count + 1, sizeof(job));

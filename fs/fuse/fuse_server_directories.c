@@ -58,9 +58,7 @@ static int run_read(struct fuse_request *request)
 // Directories have no handle; what makes one durable is the commit of everything so far.
 static int run_sync(struct fuse_request *request)
 {
-    struct volume *volume = request->server->volume;
-    int result = operation_sync_volume(volume);
-    return result == 0 && lost_writes_take_any(volume_lost_writes(volume)) ? -EIO : result;
+    return operation_sync_and_report(request->server->volume);
 }
 
 static const struct fuse_request_type read_type = {"readdir", run_read, fuse_reply_request_buffer,

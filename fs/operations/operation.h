@@ -212,6 +212,8 @@ off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset
 // All that this node acknowledged for the file (or the volume) is durable when it returns.
 int operation_sync_file(struct volume *volume, struct open_file *file, bool data_only);
 int operation_sync_volume(struct volume *volume);
+// The same for a program that asked: -EIO, once, if acknowledged writes were given up (rule 152).
+int operation_sync_and_report(struct volume *volume);
 // What this node acknowledged for the file outlives this process, if no power cut: a machine whose
 // disk it is goes on with the next one. Costs nothing if that is so already.
 int operation_settle_file(struct volume *volume, struct open_file *file);

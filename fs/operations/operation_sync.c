@@ -139,3 +139,9 @@ int operation_sync_volume(struct volume *volume)
     int result = journal_sync(volume->journal);
     return flushed != 0 ? flushed : result;
 }
+
+int operation_sync_and_report(struct volume *volume)
+{
+    int result = operation_sync_volume(volume);
+    return result == 0 && lost_writes_take_any(volume_lost_writes(volume)) ? -EIO : result;
+}

@@ -25,6 +25,8 @@
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 #include "tests/sim/cluster/ring3.h"
+#include "tests/sim/cluster/workload/ring3_content.h"
+#include "tests/sim/cluster/workload/ring3_tree.h"
 #include "tests/sim/lib/disk.h"
 #include "tests/sim/node/ring2_node.h"
 
@@ -318,6 +320,20 @@ static void wait_for_umount(struct ring3_life *life)
     }
 }
 
+// Rule 152 lets a node give up writes that its path has refused. Any other loss stays a failure.
+static void note_loss(void *context, uint64_t inode)
+{
+    const struct ring3_life *life = context;
+    const struct ring3_tree *tree = life->ring3->tree;
+    for (unsigned i = 0; life->had_errors && i < tree->count; i++) {
+        struct ring3_object *object = tree->objects[i];
+        if (object->inode == inode && object->content != NULL) {
+            ring3_content_doubt(object->content);
+            object->content->size.is_blind = true;
+        }
+    }
+}
+
 static void live(void *argument)
 {
     struct ring3_life *life = argument;
@@ -335,8 +351,10 @@ static void live(void *argument)
     life->mount_number = ++life->ring3->mount_count;
     if (life->is_mounted)
         ring3_trace(life->ring3, "life %u is mounted in slot %u", life->number, life->volume->slot);
-    if (result == 0)
+    if (result == 0) {
+        inode_table_watch_losses(life->volume->inodes, note_loss, life);
         wait_for_umount(life);
+    }
     life->is_mounted = false;
     if (life->volume != NULL) {
         wait_for_users(life);

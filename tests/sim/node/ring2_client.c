@@ -132,7 +132,7 @@ void ring2_client_sync(struct ring2_client *client)
         states[i] = ring2_client_state(&history->clients[i]);
     for (unsigned i = 0; i < file_count; i++)
         marks[i] = ring2_sync_mark(history->files[i]);
-    int result = operation_sync_volume(ring2_volume_of(client));
+    int result = operation_sync_and_report(ring2_volume_of(client));
     if (!ring2_goes_on(history))
         return;
     if (result != 0) {

@@ -130,7 +130,7 @@ void ring3_sync_step(struct ring3_client *client)
     struct ring3_act act = {.where = ""};
     if (!ring3_act_begin(&act, client, "syncfs", false))
         return;
-    int result = operation_sync_volume(ring3_act_volume(&act));
+    int result = operation_sync_and_report(ring3_act_volume(&act));
     if (ring3_act_end(&act, result, 0) == RING3_DONE && act.begin > act.life->memory.durable)
         act.life->memory.durable = act.begin;
 }

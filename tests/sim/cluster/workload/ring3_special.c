@@ -28,7 +28,7 @@ bool ring3_special_sync(struct ring3_client *client)
     struct ring3_act act = {.where = "what is special"};
     if (!ring3_act_begin(&act, client, "syncfs", false))
         return false;
-    int result = operation_sync_volume(ring3_act_volume(&act));
+    int result = operation_sync_and_report(ring3_act_volume(&act));
     if (ring3_act_end(&act, result, 0) != RING3_DONE)
         return false;
     if (act.begin > act.life->memory.durable)

@@ -366,7 +366,7 @@ static bool check_target(const struct moving *moving)
     if (strcmp(target, moving->vm->directory) != 0 && lstat(target, &status) == 0)
         return failure_of_errno(moving->why, target);
     if (vm_inside(moving->vm, target) == NULL && strstr(target, "/.") == NULL)
-        return rename_check_name(moving->vm, target, moving->why) &&
+        return machine_directory_check_new(target, moving->why) &&
                disk_exports_can_serve(dirname(parent), moving->why);
     text_fail(moving->why, CODE_SETTING, "%s is hidden, or inside the VM's own directory", target);
     return false;

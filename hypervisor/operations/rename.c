@@ -23,20 +23,7 @@
 #include "hypervisor/vm/name_lock.h"
 #include "hypervisor/vm/vm_labels.h"
 
-enum { NAME_BYTES_MAX = 240 }; // leaves room for .NAME.partial
-
 // --- checks --------------------------------------------------------------------------------------
-
-bool rename_check_name(const struct vm *vm, const char *target, struct text *why)
-{
-    const char *name = strrchr(target, '/') + 1;
-    if (*name != '.' && strlen(name) <= NAME_BYTES_MAX)
-        return machine_directory_check_unreserved(target, why);
-    text_add(why,
-             "cannot rename %s to %s: a name has at most 240 bytes, and does not begin with a dot",
-             vm->name, target);
-    return false;
-}
 
 static bool stays_reachable(void *context, const struct vm_use *use)
 {
@@ -125,7 +112,7 @@ static bool rename_directory(struct vm *vm, const char *target, struct vm_job *j
                            strchr(target + folder_length, '/') == NULL;
     vm_find_runner(vm, &runner);
     bool is_running = runner.is_running && runner.error == 0;
-    if (!rename_check_name(vm, target, why) ||
+    if (!machine_directory_check_new(target, why) ||
         !(is_running ? hold_check_supervisor(vm, why) : take(vm, why)) ||
         !vm_uses_check_unshared(vm, why) || !(stays_in_folder || rename_check_reachable(vm, why)) ||
         !jobs_prepare(vm, why) || !vm_disks_return_all(vm, why) ||

@@ -18,7 +18,5 @@ bool rename_settle(struct vm_job *job, struct text *why);
 void rename_end(struct vm_job *job, bool is_done, const struct remarks *remarks);
 // For a new VM too: no search for VMs enters a hidden directory.
 void rename_warn_if_hidden(const struct vm *vm, const struct remarks *remarks);
-// For a move too: `target` can be a VM's directory.
-bool rename_check_name(const struct vm *vm, const char *target, struct text *why);
-// The same: each of the VM's files is found in the same way from another folder.
+// For a move too: each of the VM's files is found in the same way from another folder.
 bool rename_check_reachable(const struct vm *vm, struct text *why);

@@ -95,7 +95,7 @@ bool tool_create_prepare(struct tool_options *options, struct create_wish *wish,
     if (!create_check(wish, why) || !tool_labels_parse(&wish->labels, call, why) ||
         !tool_cloud_init_parse(&wish->cloud_init, call, why))
         return change_refuse(why);
-    return machine_directory_check_unreserved(options->target, why);
+    return machine_directory_check_new(options->target, why);
 }
 
 void tool_create_report(const struct create_result *result, bool is_done)

@@ -69,6 +69,43 @@ bool machine_directory_check_unreserved(const char *target, struct text *why)
     return false;
 }
 
+// `folder` is absolute, and is cut down to the VM's directory if it is inside one.
+static bool find_enclosing_vm(char *folder)
+{
+    for (char *end = strchr(folder, '\0'); end != NULL && end != folder;
+         end = strrchr(folder, '/')) {
+        TEXT(record, PATH_MAX + 16);
+        *end = '\0';
+        text_add(&record, "%s/" VM_DESCRIPTION, folder);
+        if (access(record.bytes, F_OK) == 0)
+            return true;
+    }
+    return false;
+}
+
+// A folder that is missing is made or refused later.
+bool machine_directory_check_new(const char *target, struct text *why)
+{
+    enum { NAME_BYTES_MAX = 240 }; // leaves room for .NAME.partial
+    char for_name[PATH_MAX], for_folder[PATH_MAX];
+    text_copy(for_name, sizeof(for_name), target);
+    text_copy(for_folder, sizeof(for_folder), target);
+    const char *name = basename(for_name);
+    CLEANUP_FREE char *folder = realpath(dirname(for_folder), NULL);
+    if (*name == '.' || strlen(name) > NAME_BYTES_MAX)
+        text_fail(
+            why, CODE_SETTING,
+            "invalid name '%.250s': a VM's name has at most %d bytes, and does not begin with "
+            "a dot",
+            name, NAME_BYTES_MAX);
+    else if (folder != NULL && find_enclosing_vm(folder))
+        text_fail(why, CODE_SETTING, "%s would be inside the VM %s; choose another folder", target,
+                  folder);
+    else
+        return machine_directory_check_unreserved(target, why);
+    return false;
+}
+
 // A command that has opened the directory before it was hidden, as for a snapshot, may still add
 // files to it.
 bool machine_directory_discard(const char *directory, struct text *why)

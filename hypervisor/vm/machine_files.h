@@ -34,6 +34,9 @@ bool machine_directory_remove_unfinished(const char *directory, struct text *why
 void machine_directory_name_warm(const char *target, struct text *path);
 // False if such an import is going to create `target`.
 bool machine_directory_check_unreserved(const char *target, struct text *why);
+// That, and whatever else forbids a VM there: a name that begins with a dot or is too long, or a
+// place inside another VM, with which it would be snapshotted, reverted and deleted.
+bool machine_directory_check_new(const char *target, struct text *why);
 
 // So that every node has it: a copy of `from`, in the place of what had that name.
 bool machine_file_take_in(const char *directory, const char *from, const char *name,

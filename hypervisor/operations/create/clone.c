@@ -315,7 +315,7 @@ bool clone_run(struct vm *vm, const struct clone_wish *wish, struct create_resul
                const struct remarks *remarks, struct text *why)
 {
     struct cloning cloning = {.vm = vm, .wish = wish, .result = result, .remarks = remarks};
-    if (!machine_directory_check_unreserved(wish->target, why))
+    if (!machine_directory_check_new(wish->target, why))
         return false;
     if (wish->is_linked)
         return make_linked(vm, &cloning, why);

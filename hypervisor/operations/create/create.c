@@ -233,7 +233,7 @@ bool create_run(const struct create_wish *wish, struct create_result *result,
     CLEANUP_FREE struct making *making = memory_new(sizeof(*making));
     *making = (struct making){.wish = wish, .remarks = remarks};
     return (wish->supply != NULL ||
-            (create_check(wish, why) && machine_directory_check_unreserved(wish->target, why))) &&
+            (create_check(wish, why) && machine_directory_check_new(wish->target, why))) &&
            create_directory(wish->target, fill_new, making, result, remarks, why);
 }
 

@@ -19,6 +19,7 @@
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/name_lock.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/trash/trash.h"
@@ -99,8 +100,8 @@ static bool check_id_is_free(const struct trash_entry *entry, struct text *why)
     return search.code == CODE_NO_VM || failure(why, search.code, "%s", search.bytes);
 }
 
-static bool prepare_destination(const struct trash_entry *entry, const struct vm *vm,
-                                const char *name, char destination[PATH_MAX], struct text *why)
+static bool prepare_destination(const struct trash_entry *entry, const char *name,
+                                char destination[PATH_MAX], struct text *why)
 {
     const char *former = basename(entry->place);
     char last[NAME_MAX + 1];
@@ -123,7 +124,7 @@ static bool prepare_destination(const struct trash_entry *entry, const struct vm
     return (parent >= 0 ||
             failure(why, code_of_errno(parent), "%s%s: %s; create this folder again first",
                     entry->volume, folder.bytes, path_beneath_error_text(parent))) &&
-           rename_check_name(vm, destination, why);
+           machine_directory_check_new(destination, why);
 }
 
 struct inspection {
@@ -207,7 +208,7 @@ bool undelete_run(const char *wish, const char *name, char directory[PATH_MAX],
     if (entry == NULL || !check_id_is_free(entry, why) || !vm_find(vm, entry->path, why))
         return false;
     vm->name = basename(entry->place);
-    if (!prepare_destination(entry, vm, name, job.record.destination, why))
+    if (!prepare_destination(entry, name, job.record.destination, why))
         return false;
     job.remarks = remarks;
     job.record.settings = json_object_get(entry->settings);

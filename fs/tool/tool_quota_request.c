@@ -40,7 +40,7 @@ static bool parse_limit(enum tool_quota_limit limit, const char *value, uint64_t
                         struct text *why)
 {
     static const struct value_rule rules[] = {
-        [UNIT_BYTES] = {.example = "20G or none"},
+        [UNIT_BYTES] = {.example = "20G or none", .min = BLOCK_BYTES, .allows_zero = true},
         [UNIT_INODES] = {.example = "10000 or none", .max = FORMAT_QUOTA_MAX - 1},
         [UNIT_TIME] = {.example = "7d", .max = UINT64_C(1000) * UINT32_MAX, .step = 1000},
     };

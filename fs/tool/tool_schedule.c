@@ -145,7 +145,7 @@ static bool apply(const struct change *change, bool adds)
 static bool parse(struct change *change)
 {
     static const struct value_rule interval_rule = {
-        .name = "interval", .example = "1h", .min = MS_PER_S, .step = MS_PER_S};
+        .name = "interval", .example = "1h", .min = 60 * MS_PER_S, .step = MS_PER_S};
     static const struct value_rule keep_rule = {
         .name = "number of snapshots", .example = "24", .min = 1, .max = KEEP_MAX};
     const char *interval = cli_value(change->call, "interval");

@@ -732,6 +732,11 @@ int operation_sync_volume(struct volume *volume)
     return 0;
 }
 
+int operation_sync_and_report(struct volume *volume)
+{
+    return operation_sync_volume(volume);
+}
+
 // All that it holds is in memory, so there is nothing to commit or to discard.
 void operation_flush_for_last_writer(struct volume *volume, struct open_file *file)
 {

@@ -10,12 +10,14 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/value.h"
 #include "base/escape.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/file_walk.h"
 #include "fs/client/tool.h"
+#include "fs/client/tool_largest.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/clone_request.h"
 #include "fs/protocol/csi_folder.h"
@@ -143,6 +145,42 @@ static void add_operand(struct summing *summing, const char *path)
         add_file(summing, path, path_named_open(path, O_RDONLY | O_NOFOLLOW, 0));
 }
 
+static void print_largest(struct json_object *rows)
+{
+    printf("%-8s  %10s  %10s  %s\n", "KIND", "SIZE", "EXCLUSIVE", "PATH");
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        TEXT(size, 32);
+        TEXT(exclusive, 32);
+        text_add_size(&size, json_number(row, "bytes"));
+        text_add_size(&exclusive, json_number(row, "exclusive_bytes"));
+        escape_printf("%-8s  %10s  %10s  %s\n", json_text(row, "kind"), size.bytes, exclusive.bytes,
+                      json_text(row, "path"));
+    }
+}
+
+static int run_largest(const struct cli_call *call)
+{
+    static const struct value_rule rule = {
+        .name = "--largest", .example = "10", .min = 1, .max = 1000};
+    uint64_t count;
+    TEXT(why, PATH_MAX + 200);
+    if (!value_parse_number(cli_value(call, "largest"), &rule, &count, &why))
+        return cli_refuse(call, "%s", why.bytes);
+    if (call->operand_count != 1)
+        return cli_refuse(call, "--largest takes one directory");
+    struct json_object *rows = tool_largest_find(call->operands[0], count, &why);
+    if (rows == NULL)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    struct json_object *result = json_object_new_object();
+    json_object_object_add(result, "largest", rows);
+    if (cli_has(call, "json"))
+        return tool_print_json(result);
+    print_largest(rows);
+    json_object_put(result);
+    return TOOL_EXIT_OK;
+}
+
 static int run_du(const struct cli_call *call)
 {
     struct summing summing = {
@@ -153,6 +191,8 @@ static int run_du(const struct cli_call *call)
         if (!tool_target_of_file(call->operands[i], &target, &why))
             return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     }
+    if (cli_has(call, "largest"))
+        return run_largest(call);
     summing.rows = cli_has(call, "json") ? json_object_new_array() : NULL;
     if (!cli_has(call, "json"))
         printf("%16s %16s\n", "exclusive bytes", "shared bytes");
@@ -165,11 +205,20 @@ static int run_du(const struct cli_call *call)
     return summing.has_failed ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
 }
 
+static const struct cli_option options[] = {
+    {.name = "largest",
+     .value = "N",
+     .help = "Show only the N largest VMs, snapshots, folders and files of a directory, and the "
+             "trash. Deleting one frees at least its exclusive space"},
+    {0},
+};
+
 const struct cli_command tool_du_command = {
     .name = "du",
     .operands = "FILE|DIRECTORY...",
     .summary = "Show the exclusive and shared space of files",
-    .examples = "lunfs du /vm/guests\n",
-    .options = {cli_json_options},
+    .examples = "lunfs du /vm/guests\n"
+                "lunfs du /vm --largest 10\n",
+    .options = {options, cli_json_options},
     .run = run_du,
 };

@@ -44,6 +44,45 @@ static void add_figures(struct json_object *member, const struct job_figures *fi
     add_if_known(member, "damaged_backups", figures->damaged.is_set, figures->damaged.value);
 }
 
+#define CUT_OFF "the last run was killed, or its host has failed"
+
+static bool has_failed_vm(const struct job_state *state)
+{
+    for (size_t i = 0; i < state->vms.count; i++) {
+        const struct job_vm *result = job_vm_at(&state->vms, i);
+        if (result->error != NULL && result->figures.failure >= state->attempt)
+            return true;
+    }
+    return false;
+}
+
+// Why the last run has not come to a VM, or NULL. A run in which VMs have failed has come to all,
+// and its error names them, although this VM's user may not be allowed to see them.
+static const char *explain_missed(const struct backup_job *job, uint64_t success)
+{
+    const struct job_state *state = &job->state;
+    if (success > state->attempt || backup_job_is_running(job))
+        return NULL;
+    return state->unfinished ? CUT_OFF : has_failed_vm(state) ? NULL : state->error;
+}
+
+static void add_state(struct json_object *member, const struct backup_job *job,
+                      const struct job_vm *result, bool is_missing)
+{
+    const char *of_job = state_of(job, clock_now_s(CLOCK_REALTIME));
+    uint64_t success = result != NULL ? result->success : 0;
+    const char *problem = is_missing                                ? "the VM is gone"
+                          : result != NULL && result->error != NULL ? result->error
+                                                                    : explain_missed(job, success);
+    bool is_halted = strcmp(of_job, "disabled") == 0 || strcmp(of_job, "overdue") == 0;
+    json_add_text(member, "state",
+                  is_halted         ? of_job
+                  : problem != NULL ? "failed"
+                  : success != 0    ? "ok"
+                                    : "new");
+    json_add_text(member, "problem", problem);
+}
+
 static void add_member(struct json_object *members, const struct backup_job *job,
                        const struct job_vm *vm, bool is_missing)
 {
@@ -59,6 +98,7 @@ static void add_member(struct json_object *members, const struct backup_job *job
     json_add_text(member, "series", series.bytes);
     job_list_add_time(member, "last_success", result != NULL ? result->success : 0);
     json_add_text(member, "error", result != NULL ? result->error : NULL);
+    add_state(member, job, result, is_missing);
     add_figures(member, result != NULL ? &result->figures : &(struct job_figures){.failure = 0});
 }
 
@@ -161,9 +201,7 @@ static void describe(struct json_object *row, const struct backup_job *job, bool
     add_texts(row, "tags", &settings->tags);
     add_texts(row, "folders", &settings->folders);
     json_add_text(row, "revision", revision_of_json(json_object_get(job->record.value)).digits);
-    json_add_text(row, "error",
-                  was_cut_off ? "the last run was killed, or its host has failed"
-                              : job->state.error);
+    json_add_text(row, "error", was_cut_off ? CUT_OFF : job->state.error);
 }
 
 struct json_object *backup_jobs_describe(const char *vm, struct text *why)

@@ -106,14 +106,14 @@ static struct json_object *replies_of(const struct route *route)
     static const struct {
         const char *status, *shared;
     } special[HANDLER_COUNT] = {
-        [HANDLER_TASK] = {"200", "Succeeded"},   [HANDLER_LOGOUT] = {"204", "Done"},
-        [HANDLER_TOKEN_CREATE] = {"201", NULL},  [HANDLER_TOKEN_REVOKE] = {"204", "Done"},
-        [HANDLER_STREAM] = {"200", "Stream"},    [HANDLER_TASK_CANCEL] = {"202", NULL},
-        [HANDLER_UPLOAD] = {"201", NULL},        [HANDLER_DIRECTORY_CREATE] = {"201", NULL},
-        [HANDLER_DOWNLOAD] = {"200", "File"},    [HANDLER_FILE_DELETE] = {"204", "Done"},
-        [HANDLER_SCREENSHOT] = {"200", "Image"}, [HANDLER_SCREEN] = {"101", "WebSocket"},
-        [HANDLER_SERIAL] = {"101", "WebSocket"}, [HANDLER_METRICS] = {"200", "Metrics"},
-        [HANDLER_EXTRACT] = {"200", "File"},
+        [HANDLER_TASK] = {"200", "Succeeded"},    [HANDLER_LOGOUT] = {"204", "Done"},
+        [HANDLER_TOKEN_CREATE] = {"201", NULL},   [HANDLER_TOKEN_REVOKE] = {"204", "Done"},
+        [HANDLER_STREAM] = {"200", "Stream"},     [HANDLER_TASK_CANCEL] = {"202", NULL},
+        [HANDLER_UPLOAD] = {"201", NULL},         [HANDLER_DIRECTORY_CREATE] = {"201", NULL},
+        [HANDLER_DOWNLOAD] = {"200", "File"},     [HANDLER_FILE_DELETE] = {"204", "Done"},
+        [HANDLER_UPLOAD_CHECK] = {"204", "Done"}, [HANDLER_SCREENSHOT] = {"200", "Image"},
+        [HANDLER_SCREEN] = {"101", "WebSocket"},  [HANDLER_SERIAL] = {"101", "WebSocket"},
+        [HANDLER_METRICS] = {"200", "Metrics"},   [HANDLER_EXTRACT] = {"200", "File"},
     };
     const char *status = special[route->handler].status, *shared = special[route->handler].shared;
     struct json_object *replies = json_object_new_object();

@@ -247,6 +247,8 @@ static int store_password(struct edit *edit)
     return 0;
 }
 
+static int grant(struct edit *edit);
+
 static int create(struct edit *edit)
 {
     const char *name = edit->name;
@@ -267,7 +269,15 @@ static int create(struct edit *edit)
     renew_entry(edit);
     state_random(edit->entry->id, ID_LENGTH);
     int status = store_password(edit);
-    return status != 0 ? status : conclude(edit, 0, "Created the user %s", name);
+    const struct people_change *change = edit->change;
+    if (status != 0)
+        return status;
+    if (change->role == NULL)
+        return change->folder != NULL || change->tag != NULL
+                   ? conclude(edit, 400, "a folder or a tag needs a role")
+                   : conclude(edit, 0, "Created the user %s", name);
+    status = grant(edit);
+    return status != 0 ? status : conclude(edit, 0, ", as a new user");
 }
 
 static int set_password(struct edit *edit)

@@ -29,7 +29,7 @@ struct json_object *people_describe(const struct people *people, const char *nam
                                     const struct user *user);
 
 enum people_action {
-    PEOPLE_CREATE,
+    PEOPLE_CREATE, // with a permission, if `role` is given
     PEOPLE_DELETE, // of a host's account: its permissions, second factor and tokens; it stays
                    // disabled
     PEOPLE_SET_PASSWORD,

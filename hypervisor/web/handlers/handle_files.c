@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
@@ -20,6 +21,14 @@
 #include "hypervisor/web/broker/places.h"
 #include "hypervisor/web/broker/query_cache.h"
 #include "hypervisor/web/handlers/handlers.h"
+
+// A snapshot is deleted as a whole, and its lock not at all.
+static bool is_among_snapshots(const char *folder)
+{
+    TEXT(path, PATH_MAX + 1);
+    text_add(&path, "%s/", folder);
+    return strstr(path.bytes, "/" MACHINE_SNAPSHOTS "/") != NULL;
+}
 
 // --- listing -------------------------------------------------------------------------------------
 
@@ -82,6 +91,7 @@ void handle_files(struct request *request)
     json_add_text(listing, "path", path);
     json_object_object_add(listing, "entries", entries);
     json_add_flag(listing, "truncated", !is_whole);
+    json_add_flag(listing, "in_snapshots", is_among_snapshots(path));
     request_reply_json(request, 200, listing, NULL);
 }
 
@@ -159,6 +169,9 @@ static bool delete_entry(struct request *request, const char *path)
 {
     char name[NAME_MAX + 1];
     struct stat status;
+    if (is_among_snapshots(path))
+        return request_refuse(request, 409, "%s belongs to the snapshots; delete a whole snapshot",
+                              path);
     CLEANUP_CLOSE int folder = path_named_parent(path, name);
     if (folder < 0 || fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
         return request_refuse_errno(request, path, errno);

@@ -4,11 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -21,20 +24,43 @@
 
 enum { CHUNK_BYTES = 1024 * 1024 };
 
-// Running VMs stop when the volume is full, so an upload must fit even if it has no holes.
-static bool check_room(struct request *request, int folder, const char *path)
+static bool refuse_room(struct request *request, const char *path, int64_t bytes, const char *limit,
+                        const struct statvfs *space)
 {
-    struct statvfs space;
     TEXT(wanted, 32);
     TEXT(available, 32);
-    if (fstatvfs(folder, &space) != 0)
+    text_add_size(&wanted, (uint64_t)bytes);
+    text_add_size(&available, space->f_bavail * space->f_frsize);
+    return request_refuse(request, 507, "%s has %s, but only %s are available %s", path,
+                          wanted.bytes, available.bytes, limit);
+}
+
+static bool has_room(const struct statvfs *space, int64_t bytes)
+{
+    return (uint64_t)bytes <= space->f_bavail * space->f_frsize;
+}
+
+// Running VMs stop when the volume is full, so an upload must fit even if it has no holes. Below a
+// project, statvfs shows the soft limit, and only an allocation tells whether that may be exceeded.
+static bool check_room(struct request *request, int folder, int file, const char *path,
+                       int64_t bytes)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct statvfs of_folder, of_volume;
+    if (fstatvfs(folder, &of_folder) != 0)
         return request_refuse_errno(request, path, errno);
-    if ((uint64_t)request->upload_bytes <= space.f_bavail * space.f_frsize)
+    if (has_room(&of_folder, bytes))
         return true;
-    text_add_size(&wanted, (uint64_t)request->upload_bytes);
-    text_add_size(&available, space.f_bavail * space.f_frsize);
-    return request_refuse(request, 507, "%s has %s, but only %s are available", path, wanted.bytes,
-                          available.bytes);
+    mount_type_list_volumes(&volumes);
+    const char *volume = paths_find_holder(&volumes, path);
+    if (volume == NULL || statvfs(volume, &of_volume) != 0)
+        return request_refuse_errno(request, path, volume == NULL ? ENODEV : errno);
+    if (!has_room(&of_volume, bytes))
+        return refuse_room(request, path, bytes, "on the volume", &of_volume);
+    if (fallocate(file, 0, 0, bytes) == 0 && ftruncate(file, 0) == 0)
+        return true;
+    return errno == EDQUOT ? refuse_room(request, path, bytes, "in the folder's quota", &of_folder)
+                           : request_refuse_errno(request, path, errno);
 }
 
 // Locked and empty. -1 with errno; EAGAIN if another upload has it.
@@ -77,7 +103,12 @@ static bool receive(struct request *request, int file)
     return ftruncate(file, request->upload_bytes) == 0;
 }
 
-static bool upload(struct request *request, const char *path)
+static bool is_check(const struct request *request)
+{
+    return request->match.route->handler == HANDLER_UPLOAD_CHECK;
+}
+
+static bool upload(struct request *request, const char *path, int64_t bytes)
 {
     char name[NAME_MAX + 1];
     TEXT(partial, NAME_MAX + 1);
@@ -88,13 +119,16 @@ static bool upload(struct request *request, const char *path)
         return request_refuse_errno(request, path, errno);
     if (faccessat(folder, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
         return request_refuse_errno(request, path, EEXIST);
-    if (!check_room(request, folder, path))
-        return false;
     text_add(&partial, ".%.240s.upload", name);
     CLEANUP_CLOSE int file = open_partial(folder, partial.bytes);
     if (file < 0)
         return errno == EAGAIN ? request_refuse(request, 409, "%s is being uploaded already", path)
                                : request_refuse_errno(request, path, errno);
+    bool fits = check_room(request, folder, file, path, bytes);
+    if (!fits || is_check(request)) {
+        unlinkat(folder, partial.bytes, 0);
+        return fits;
+    }
     // Other hypervisors read a CD as their own user. A disk has a guest's secrets.
     bool is_cd = strcasecmp(strrchr(name, '.'), ".iso") == 0;
     if (receive(request, file) && fchmod(file, is_cd ? 0644 : 0600) == 0 && fsync(file) == 0 &&
@@ -118,8 +152,14 @@ void handle_upload(struct request *request)
                        path);
         return;
     }
-    if (!upload(request, path))
+    if (!upload(request, path,
+                is_check(request) ? strtoll(fields_value(request->values, "size_bytes"), NULL, 10)
+                                  : request->upload_bytes))
         return;
+    if (is_check(request)) {
+        request_reply_json(request, 204, NULL, NULL);
+        return;
+    }
     struct json_object *made = json_object_new_object();
     json_add_text(made, "path", path);
     text_add_size(&size, (uint64_t)request->upload_bytes);

@@ -43,6 +43,7 @@ static void (*const handlers[HANDLER_COUNT])(struct request *) = {
     [HANDLER_UPLOAD] = handle_upload,
     [HANDLER_DOWNLOAD] = handle_download,
     [HANDLER_EXTRACT] = handle_extract,
+    [HANDLER_UPLOAD_CHECK] = handle_upload,
     [HANDLER_DIRECTORY_CREATE] = handle_directory_create,
     [HANDLER_FILE_DELETE] = handle_file_delete,
     [HANDLER_SCREENSHOT] = handle_screenshot,

@@ -88,6 +88,34 @@ async function testFiles(admin: Client): Promise<void> {
             assert.ok(seen.includes(event), `${event} is not in ${seen}`);
     });
 
+    await testCase("an upload is checked first, may exceed a soft quota, and is found among the largest files", async () => {
+        const tenant = `${mount}/tenant`;
+        const upload = (size_bytes: number) => ({ path: `${tenant}/a.raw`, size_bytes });
+        await admin.run("POST", `${volume}/quotas/enable`);
+        await on("n1", "sh", "-ec", 'mkdir "$0"; chattr -p 7 +P "$0"', tenant);
+        await admin.fails(/at least 4/, "PATCH", `${volume}/quotas`, { project: "7", hard: "50" });
+        await admin.run("PATCH", `${volume}/quotas`, { project: "7", soft: "1M", hard: "16M" });
+        await operator.refuses(507, /folder's quota/, "POST", "/files/check-upload", upload(17 * MIB));
+        await operator.refuses(507, /on the volume/, "POST", "/files/check-upload", upload(2 ** 40));
+        await operator.expect(204, "POST", "/files/check-upload", upload(4 * MIB));
+        assert.deepEqual(await operator.names(tenant), []);
+        await operator.expect(201, "PUT", content(`${tenant}/a.raw`), randomBytes(4 * MIB));
+        await operator.refuses(409, /exists/, "POST", "/files/check-upload", upload(MIB));
+
+        await on("n1", "lunfs", "snapshot", "create", tenant, "old");
+        await on("n1", "dd", "if=/dev/urandom", `of=${tenant}/a.raw`, "bs=1M", "count=1", "conv=notrunc,fsync");
+        const largest = async () => {
+            const rows = (await operator.run("POST", `${volume}/largest`)).result.largest.filter(({ path }: Json) => path.startsWith(tenant));
+            return rows.map((row: Json) => [row.kind, row.path.slice(mount.length), Math.round(row.bytes / MIB), Math.round(row.exclusive_bytes / MIB)].join());
+        };
+        const wanted = ["snapshot,/tenant/.snapshots/old,4,1", "folder,/tenant,8,2", "file,/tenant/a.raw,4,1"];
+        await waitFor("the overwritten blocks to be counted", async () => (assert.deepEqual(await largest(), wanted), true));
+        assert.equal((await admin.get(withPath("/files", `${tenant}/.snapshots`))).in_snapshots, true);
+        await admin.refuses(409, /whole snapshot/, "DELETE", withPath("/files", `${tenant}/.snapshots/.lock`));
+        await on("n1", "sh", "-ec", 'lunfs snapshot delete "$0" old; rm -r "$0"', tenant);
+        await admin.run("POST", `${volume}/quotas/disable`);
+    });
+
     await testCase("the files of a VM are not deleted or replaced", async () => {
         await admin.refuses(409, /belongs to a VM/, "DELETE", withPath("/files", `${mount}/vms/mover/vm.json`));
         await admin.refuses(409, /belongs to a VM|the VM mover uses|in use/, "DELETE", withPath("/files", `${mount}/vms/mover/disk0.raw`));

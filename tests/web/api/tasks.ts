@@ -118,7 +118,7 @@ export async function testTasks(): Promise<void> {
 export async function testEventsOfTasks(): Promise<void> {
     await testCase("every change is an event with its user", async () => {
         const viewer = await Client.login("n1", "viewer");
-        const tasks = (await viewer.get("/tasks")).filter((task: Json) => task.state === "succeeded" && task.operation !== "proposeBalance");
+        const tasks = (await viewer.get("/tasks")).filter((task: Json) => task.state === "succeeded" && !["proposeBalance", "findLargest"].includes(task.operation));
         const events = await (await Client.login("n3", "viewer")).get("/events?last=5000");
         const hasEvent = (task: Json) =>
             events.some(

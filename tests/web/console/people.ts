@@ -24,7 +24,14 @@ await browserCase("an administrator adds a user, and gives and revokes permissio
     await user.fill({ "User name": "Erin", Password: PASSWORD, Role: "operator", Folder: "a/../b" });
     await user.click("Add", user.dialog);
     await user.see("invalid folder", user.dialog);
-    await user.submit("Add", { Folder: "Team" });
+    assert.equal(await userOf("erin"), undefined);
+    await user.fill({ Folder: "Team" });
+    await user.see("No VM has the folder", user.dialog);
+    await user.submit("Add");
+    await user.choose("Add permission", "Actions for erin");
+    await user.fill({ Folder: "team" });
+    await user.see("replaces the higher permission", user.dialog);
+    await user.click("Cancel", user.dialog);
     await user.choose("Add permission", "Actions for erin");
     await user.submit("Add", { "Applies to": "tag", Tag: "<img src=x>" });
     await user.click("Revoke Viewer of tag <img src=x>");

@@ -11,7 +11,7 @@ const REST_MS_MAX = 2000; // between a reply and the request after a change
 const IDLE_RATIO = 30; // without changes, a request is under way for a thirtieth of the time at most
 
 export interface Query<T> {
-    /** Kept when a later request fails. */
+    /** Kept when a later request fails, unless the server says that it is gone. */
     data?: T;
     error?: string;
     status?: number;
@@ -60,11 +60,11 @@ export function useQuery<T>(route: string | null, options: QueryOptions = {}): Q
             Object.assign(state, { isBusy: true, isOutdated: false });
             const reply = await store.request<T>("GET", route, { signal: canceller.signal }).then(
                 (data): Query<T> => ({ data }),
-                (error: unknown): Query<T> => ({
-                    data: store.replies.get(route) as T | undefined,
-                    error: messageOf(error),
-                    status: error instanceof ApiError ? error.status : 0,
-                }),
+                (error: unknown): Query<T> => {
+                    const status = error instanceof ApiError ? error.status : 0;
+                    const data = status === 404 ? undefined : (store.replies.get(route) as T | undefined);
+                    return { data, error: messageOf(error), status };
+                },
             );
             if (canceller.signal.aborted) return;
             store.replies.delete(route);

@@ -52,6 +52,8 @@ export class Store {
     private readonly taskWaiters = new Map<Task["id"], (task: Task) => void>();
     /** The windows of a browser share one cookie, so each tells the others of a login or a logout. */
     private readonly windows = new BroadcastChannel("lunvm-session");
+    /** The requests of perform() whose tasks have not ended. */
+    private readonly performing = new Set<string>();
     private kept: KeptTasks | undefined;
     private stopStream: (() => void) | undefined;
 
@@ -142,7 +144,8 @@ export class Store {
     }
 
     private forgetPages(): void {
-        for (const collection of [this.tasks, this.taskWaiters, this.notices, this.replies]) collection.clear();
+        for (const collection of [this.tasks, this.taskWaiters, this.performing, this.notices, this.replies])
+            collection.clear();
         this.lastSession = this.volumes = this.vmChanges = this.kept = undefined;
         this.dialog = null;
     }
@@ -263,12 +266,17 @@ export class Store {
         return task;
     }
 
-    /** For a button without a dialog: the outcome becomes a notice. */
+    /** For a button without a dialog: the outcome becomes a notice. A second click meanwhile does nothing. */
     perform(method: Method, route: string, body?: object): void {
-        this.runTask(method, route, body).then(
-            (task) => this.announce(task),
-            (error: unknown) => this.notify(messageOf(error), true),
-        );
+        const key = JSON.stringify([method, route, body]);
+        if (this.performing.has(key)) return;
+        this.performing.add(key);
+        void this.runTask(method, route, body)
+            .then(
+                (task) => this.announce(task),
+                (error: unknown) => this.notify(messageOf(error), true),
+            )
+            .finally(() => this.performing.delete(key));
     }
 
     cancelTask(task: Task): void {
@@ -300,9 +308,12 @@ export class Store {
         for (;;) {
             const { csrf_token: csrfToken } = await this.loggedIn(signal);
             try {
-                await navigator.locks.request("lunvm-upload", { signal }, () =>
-                    upload(target, entry.file, { csrfToken, signal }, onProgress),
-                );
+                await navigator.locks.request("lunvm-upload", { signal }, async () => {
+                    // A browser that is still sending may not read the upload's own refusal.
+                    const body = { path: target, size_bytes: entry.file.size };
+                    await request("POST", "/files/check-upload", { body, csrfToken, signal });
+                    await upload(target, entry.file, { csrfToken, signal }, onProgress);
+                });
                 return;
             } catch (error) {
                 await this.resume();

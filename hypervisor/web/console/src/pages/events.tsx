@@ -57,7 +57,18 @@ export function EventsPage() {
     const events = useQuery<ClusterEvent[]>(path`/events?last=${SEARCHED_EVENTS}`, { everyMs: 120000 });
     const found = (events.data ?? [])
         .filter((event) => level === "" || event.level === "error" || event.level === level)
-        .filter((event) => matches(search, event.message, event.kind, event.node, event.vm, event.user))
+        .filter((event) =>
+            matches(
+                search,
+                event.message,
+                event.kind,
+                event.node,
+                event.vm,
+                event.user,
+                event.origin,
+                time(event.time_ms),
+            ),
+        )
         .reverse();
     return (
         <>

@@ -36,11 +36,12 @@ export function canTake(host: Host, directory: string): boolean {
     return host.online && (host.listening || host.local) && !host.maintenance && !host.shutting_down && !lacksVolume;
 }
 
-export function HostState({ online, maintenance, problem, missing_volumes: missing = [] }: Host) {
+export function HostState({ online, maintenance, vms, problem, missing_volumes: missing = [] }: Host) {
     if (!online) return <Badge tone="error" text="offline" />;
     return (
         <>
             {maintenance && <Badge tone="warning" text="maintenance" />}
+            {maintenance && !!vms && <small class="line">Unfinished: it still runs {count(vms, "VM")}</small>}
             {!maintenance && missing.length > 0 && <Badge tone="error" text="degraded" />}
             {!maintenance && missing.length === 0 && <Badge tone="ok" text="online" />}
             {missing.length > 0 && <small class="line">Without {missing.join(", ")}</small>}
@@ -49,11 +50,16 @@ export function HostState({ online, maintenance, problem, missing_volumes: missi
     );
 }
 
-export function MaintenanceButton({ name, maintenance }: Host) {
+export function MaintenanceButton({ name, maintenance, vms }: Host) {
     const store = useStore();
     const route = path`/hosts/${name}/maintenance`;
     if (maintenance)
-        return <Button label="Leave maintenance" role="administrator" run={() => store.perform("DELETE", route)} />;
+        return (
+            <>
+                {!!vms && <Button label="Move its VMs" role="administrator" run={() => store.perform("POST", route)} />}
+                <Button label="Leave maintenance" role="administrator" run={() => store.perform("DELETE", route)} />
+            </>
+        );
     const dialog = (
         <FormDialog
             title={`Put ${name} into maintenance mode`}

@@ -97,6 +97,8 @@ interface FormProps {
     onDone?: (values: Values) => void;
     /** Called whenever the user has changed a field. */
     onChange?: (values: Values) => void;
+    /** Shown above the buttons, and asked again at each keystroke: what the user should know before submitting. */
+    warn?: (values: Values) => string | false | undefined;
     /** Shown above the buttons, except while the task runs. */
     note?: ComponentChildren;
     isDangerous?: boolean;
@@ -104,7 +106,10 @@ interface FormProps {
     children: ComponentChildren;
 }
 
-export function FormDialog({ title, verb, submit, onDone, onChange, note, isDangerous, isWide, children }: FormProps) {
+export function FormDialog(props: FormProps) {
+    const { title, verb, submit, onDone, onChange, warn, note, isDangerous, isWide, children } = props;
+    const [typed, setTyped] = useState<Values>();
+    const warning = typed && warn?.(typed);
     const store = useStore();
     const form = useRef<HTMLFormElement>(null);
     const [self] = useState<{ dialog: typeof store.dialog; initial: Values }>({ dialog: store.dialog, initial: {} });
@@ -112,7 +117,7 @@ export function FormDialog({ title, verb, submit, onDone, onChange, note, isDang
     const running = state.taskId === undefined ? undefined : store.tasks.get(state.taskId);
     const isOpen = () => store.dialog === self.dialog;
     useLayoutEffect(() => {
-        if (form.current) self.initial = readForm(form.current);
+        if (form.current) setTyped((self.initial = readForm(form.current)));
     }, [self]);
 
     // The user has seen a failure in this dialog, and has tried again or given up.
@@ -157,10 +162,12 @@ export function FormDialog({ title, verb, submit, onDone, onChange, note, isDang
                 ref={form}
                 onSubmit={(event) => void onSubmit(event)}
                 onInvalidCapture={submitWhenLoaded}
+                onInput={(event) => warn && setTyped(readForm(event.currentTarget))}
                 onChange={(event) => onChange?.(readForm(event.currentTarget))}
             >
                 <div class="dialog-body">{children}</div>
                 {!state.isBusy && note}
+                {!state.isBusy && warning && <Alert tone="warning">{warning}</Alert>}
                 {state.error !== undefined && (
                     <Alert tone="error">
                         {state.error}

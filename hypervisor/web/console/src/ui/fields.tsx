@@ -49,9 +49,10 @@ function Field({
     );
 }
 
-export function TextField(field: FieldProps & { isNumber?: boolean; suggestions?: string[] }) {
+export function TextField(field: FieldProps & { isNumber?: boolean; isName?: boolean; suggestions?: string[] }) {
     const control = useControl(field);
-    const kind = field.isNumber ? { inputMode: "numeric", pattern: " *[0-9]+ *", title: "A whole number" } : {};
+    const name = field.isName ? { pattern: "[^\\/]*", title: "A name without a slash" } : {};
+    const kind = field.isNumber ? { inputMode: "numeric", pattern: " *[0-9]+ *", title: "A whole number" } : name;
     return (
         <Field id={control.id} field={field}>
             <input

@@ -16,6 +16,17 @@ export function redirect(...parts: string[]): void {
     dispatchEvent(new HashChangeEvent("hashchange"));
 }
 
+/** As useState(), but Back and Forward bring the value back. */
+export function usePageState<T>(name: string, initial: T): [T, (value: T) => void] {
+    const kept = () => (history.state ?? {}) as Record<string, T | undefined>;
+    const [value, setValue] = useState(kept()[name] ?? initial);
+    function set(next: T) {
+        history.replaceState({ ...kept(), [name]: next }, "");
+        setValue(next);
+    }
+    return [value, set];
+}
+
 function currentRoute(): string[] {
     try {
         return location.hash.slice(2).split("/").filter(Boolean).map(decodeURIComponent);

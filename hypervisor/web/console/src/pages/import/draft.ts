@@ -31,6 +31,8 @@ export interface Draft {
     select: string;
     starts: boolean;
     allowsStale: boolean;
+    /** Its VMs are imported, so the next visit begins anew. */
+    isDone?: boolean;
     /** The last check or import, and its request. */
     last?: { taskId: Task["id"]; isCheck: boolean; request: string };
 }
@@ -44,7 +46,8 @@ export type Change = (part: Partial<Draft>) => void;
 
 function load(key: string): Draft {
     try {
-        return { ...EMPTY, ...(JSON.parse(localStorage.getItem(key) ?? "{}") as Partial<Draft>) };
+        const stored = JSON.parse(localStorage.getItem(key) ?? "{}") as Partial<Draft>;
+        return stored.isDone ? EMPTY : { ...EMPTY, ...stored };
     } catch {
         return EMPTY;
     }
@@ -55,7 +58,7 @@ export function useDraft(user: string): [Draft, Change] {
     const [draft, setDraft] = useState(() => load(key));
     const change: Change = (part) =>
         setDraft((before) => {
-            const after = { ...before, ...part };
+            const after = { ...before, isDone: false, ...part };
             localStorage.setItem(key, JSON.stringify(after));
             return after;
         });

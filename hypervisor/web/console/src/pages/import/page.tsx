@@ -71,6 +71,11 @@ export function ImportPage() {
         if (last?.isCheck && task && !isRunning) store.dismissTasks([task.id]);
     }, [store, last, isRunning]);
 
+    const isDone = hasSucceeded && isCurrent && !last.isCheck && draft.stage !== "warm";
+    useEffect(() => {
+        if (isDone) change({ isDone });
+    }, [isDone]);
+
     function start(isCheck: boolean) {
         setState({ isStarting: true });
         store

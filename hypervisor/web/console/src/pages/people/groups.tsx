@@ -5,11 +5,10 @@ import type { Group } from "../../api/people";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
 import { Button } from "../../ui/controls";
-import { FormDialog } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";
 import { Badge, Card, Loaded } from "../../ui/layout";
 import { type Column, Table } from "../../ui/table";
-import { grant, PermissionChips, PermissionFields } from "./permissions";
+import { PermissionChips, PermissionDialog } from "./permissions";
 
 const COLUMNS: Column<Group>[] = [
     {
@@ -34,19 +33,19 @@ const COLUMNS: Column<Group>[] = [
 
 export function GroupsCard() {
     const store = useStore();
+    const groups = useQuery<Group[]>("/groups");
     const granting = (
-        <FormDialog
+        <PermissionDialog
             title="Add a permission for a group"
-            verb="Add"
-            submit={({ values }) => grant(store, path`/groups/${String(values.name)}`, values)}
+            request={({ name }) => ["PUT", path`/groups/${String(name)}/permissions`]}
+            held={(values) => groups.data?.find(({ name }) => name === values.name)?.permissions}
         >
             <TextField name="name" label="Group" hint="Of this host, or of its LDAP or Active Directory." isRequired />
-            <PermissionFields />
-        </FormDialog>
+        </PermissionDialog>
     );
     return (
         <Card title="Groups" actions={<Button label="Add group permission" run={() => store.show(granting)} />}>
-            <Loaded query={useQuery<Group[]>("/groups")}>
+            <Loaded query={groups}>
                 {(rows) => (
                     <Table
                         label="Groups"

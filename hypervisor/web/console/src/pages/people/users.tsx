@@ -1,54 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 // The users of the cluster and their permissions, for administrators.
-import { useRef } from "preact/hooks";
-
 import { type Method, messageOf, path } from "../../api/client";
 import type { User } from "../../api/people";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
 import { type Action, Button, Menu } from "../../ui/controls";
-import { FormDialog, type Submission } from "../../ui/dialog";
+import { FormDialog, type Values } from "../../ui/dialog";
 import { PasswordField, TextField } from "../../ui/fields";
 import { capitalized } from "../../ui/format";
 import { Badge, Loaded, PageHead } from "../../ui/layout";
 import { type Column, Table } from "../../ui/table";
 import { CertificateCard } from "./certificate";
 import { GroupsCard } from "./groups";
-import { change, grant, PermissionChips, PermissionFields } from "./permissions";
+import { change, PermissionChips, PermissionDialog } from "./permissions";
 import { PolicyCard } from "./policy";
 
 function CreateDialog() {
-    const store = useStore();
-    const created = useRef(""); // if the permission is refused, the next attempt finds the user there
-    async function submit({ values }: Submission) {
-        const name = String(values.name);
-        if (created.current !== name) await change(store, "POST", "/users", { name, password: values.password });
-        created.current = name;
-        await grant(store, path`/users/${name}`, values);
-    }
     return (
-        <FormDialog title="Add a user" verb="Add" submit={submit}>
+        <PermissionDialog title="Add a user" request={({ name, password }) => ["POST", "/users", { name, password }]}>
             <p>The user can log in on every host, without an account there.</p>
             <TextField name="name" label="User name" isRequired />
             <PasswordField name="password" label="Password" isNew />
-            <PermissionFields />
-        </FormDialog>
+        </PermissionDialog>
     );
 }
 
 function GrantDialog({ user }: { user?: string }) {
-    const store = useStore();
+    const users = useQuery<User[]>("/users").data;
+    const nameOf = (values: Values) => user ?? String(values.name);
     return (
-        <FormDialog
+        <PermissionDialog
             title={user ? `Add a permission for ${user}` : "Add a permission"}
-            verb="Add"
-            submit={({ values }) => grant(store, path`/users/${user ?? String(values.name)}`, values)}
+            request={(values) => ["PUT", path`/users/${nameOf(values)}/permissions`]}
+            held={(values) => users?.find(({ name }) => name === nameOf(values))?.permissions}
         >
             {!user && (
                 <TextField name="name" label="User" hint="A stored user, or an account of this host." isRequired />
             )}
-            <PermissionFields />
-        </FormDialog>
+        </PermissionDialog>
     );
 }
 

@@ -33,6 +33,9 @@ function RestoreDialog({ route, backup, vm }: { route: string; backup: Backup; v
                 })
             }
             onDone={(values) => go("vms", idOf(values))}
+            warn={({ name, copy }) =>
+                name !== vm && !copy && `It keeps the MAC addresses of ${vm}. To run both, tick “As a copy”.`
+            }
         >
             <p>A new VM gets the state of {timeOrNever(backup.time)}. No existing VM is changed.</p>
             {backup.excluded && <Alert tone="note">The job has left out {backup.excluded}.</Alert>}

@@ -12,6 +12,7 @@ import { CheckField, Group, SelectField, TextArea, TextField } from "../../ui/fi
 import { baseName } from "../../ui/format";
 import { Alert } from "../../ui/layout";
 import { useRevision } from "../../ui/revision";
+import { useLabelWarning } from "../vms/labels";
 import { exclusionName, interval, listOf, shortName, withNumbers } from "./parts";
 
 const WEEK_S = 604800;
@@ -49,6 +50,7 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
     const [vmKeys, diskKeys] = [exclusionKeys(store, job?.excluded_vms), exclusionKeys(store, job?.excluded_disks)];
     const [place, setPlace] = useState<Values[string]>(job?.place ?? places[0]?.name);
     const isRestic = places.some(({ name, kind }) => name === place && kind === "restic");
+    const warnOfLabels = useLabelWarning();
     const current = useQuery<BackupJob[]>("/backup-jobs").data?.find(({ name }) => name === job?.name);
     const { if_revision, conflict } = useRevision(job?.revision, current?.revision);
 
@@ -82,6 +84,7 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
             isWide
             submit={submit}
             note={conflict}
+            warn={({ folders, tags }) => warnOfLabels(listOf(folders, ","), listOf(tags, ","))}
             onChange={(values) => setPlace(values.place)}
         >
             {!job && <TextField name="name" label="Name" placeholder="nightly" isRequired />}

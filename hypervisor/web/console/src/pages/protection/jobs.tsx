@@ -17,10 +17,6 @@ export function scheduleOf(job: BackupJob): string {
     return `Every ${interval(job.interval_seconds)}${job.offset_seconds === null ? "" : ` at ${startOf(job)} UTC`}`;
 }
 
-export function stateOfMember({ missing, error, last_success }: BackupJobVm): string {
-    return missing || error ? "failed" : last_success ? "ok" : "new";
-}
-
 export function NoBackupPlace() {
     return (
         <RegisterHint command="NAME --backup DIRECTORY">
@@ -118,8 +114,8 @@ function JobDetails({ job, places }: { job: BackupJob; places: Place[] }) {
             cell: (vm) => (
                 <>
                     <a href={link("protection", "backups", job.place, vm.series)}>{baseName(vm.directory)}</a>
-                    <small class="aside wide" title={vm.error ?? ""}>
-                        {vm.error ?? (vm.missing && "The VM is gone.")}
+                    <small class="aside wide" title={vm.problem ?? ""}>
+                        {vm.problem}
                     </small>
                 </>
             ),
@@ -127,8 +123,8 @@ function JobDetails({ job, places }: { job: BackupJob; places: Place[] }) {
         {
             title: "State",
             width: "108px",
-            sortBy: stateOfMember,
-            cell: (vm) => <StateCell state={stateOfMember(vm)} />,
+            sortBy: (vm) => vm.state,
+            cell: (vm) => <StateCell state={vm.state} />,
         },
         {
             title: "Last backup",

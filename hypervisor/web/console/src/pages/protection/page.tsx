@@ -10,7 +10,7 @@ import { Card, Loaded, PageHead, Tabs } from "../../ui/layout";
 import { link } from "../../ui/route";
 import { type Column, Table } from "../../ui/table";
 import { CatalogTab } from "./catalog";
-import { JobsTab, scheduleOf, stateOfMember } from "./jobs";
+import { JobsTab, scheduleOf } from "./jobs";
 import { StateCell, timeOrNever } from "./parts";
 import { PlansTab } from "./plans";
 import { ReplicationCard } from "./replication";
@@ -40,12 +40,6 @@ export function ProtectionPage({ route: [tab, first, second, ...rest] }: { route
 
 type Membership = BackupJobVm & { job: BackupJob };
 
-// The job's own state counts where it says that no backup is being made.
-function stateOf(row: Membership): string {
-    const { state } = row.job;
-    return state === "disabled" || state === "overdue" ? state : stateOfMember(row);
-}
-
 /** The catalog has the VMs of all folders, so it needs a role on the whole cluster. */
 function CatalogLink({ place, series }: { place: string; series: string }) {
     return useStore().may("viewer") ? <a href={link("protection", "backups", place, series)}>Show backups</a> : null;
@@ -68,7 +62,7 @@ const BACKUP_COLUMNS: Column<Membership>[] = [
     { title: "Job", cell: ({ job }) => job.name },
     { title: "Schedule", cell: ({ job }) => scheduleOf(job) },
     { title: "Last backup", class: "time", cell: (row) => timeOrNever(row.last_success) },
-    { title: "State", cell: (row) => <StateCell state={stateOf(row)} detail={row.error} /> },
+    { title: "State", cell: (row) => <StateCell state={row.state} detail={row.problem} /> },
     {
         title: "",
         cell: (row) => (

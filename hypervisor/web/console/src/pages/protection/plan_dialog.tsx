@@ -10,6 +10,7 @@ import { Button } from "../../ui/controls";
 import { FormDialog, type Submission, type Values } from "../../ui/dialog";
 import { SelectField, TextArea, TextField } from "../../ui/fields";
 import { go } from "../../ui/route";
+import { useHosts } from "../hosts";
 import { listOf } from "./parts";
 
 const textOf = (value: Values[string]) => (value ? String(value) : undefined);
@@ -48,6 +49,10 @@ export function PlanDialog({ name, file, sites }: { name?: string; file?: PlanFi
     const [groupCount, setGroupCount] = useState(file?.groups.length ?? 1);
     const [networkCount, setNetworkCount] = useState(file?.networks?.length ?? 1);
     const options = sites.map((site) => [site.name, `${site.name} (${site.address})`] as const);
+    const ours = useHosts().data?.flatMap(({ name, address }) => [name, address]) ?? [];
+    const isOurs = (site: Place) => !!site.hosts?.some((host) => ours.includes(host));
+    const [here, there] = [sites.find(isOurs), sites.find((site) => !isOurs(site))];
+    const choices = [["", "Choose a site"] as const, ...options];
 
     // The command replaces whatever plan has the name.
     async function checkUnchanged(route: string, wanted: string) {
@@ -86,8 +91,18 @@ export function PlanDialog({ name, file, sites }: { name?: string; file?: PlanFi
                 value={file?.interval?.toString()}
                 placeholder="15min"
             />
-            {!file && <SelectField name="here" label="This site" options={options} />}
-            {!file && <SelectField name="there" label="Recovery site" options={options} value={sites[1]?.name} />}
+            {!file && (
+                <Fragment key={here?.name}>
+                    <SelectField name="here" label="This site" options={choices} value={here?.name} isRequired />
+                    <SelectField
+                        name="there"
+                        label="Recovery site"
+                        options={choices}
+                        value={here && there?.name}
+                        isRequired
+                    />
+                </Fragment>
+            )}
             <p>Groups start from first to last, and shut down from last to first.</p>
             {indexes(groupCount).map((index) => (
                 <Fragment key={index}>

@@ -6,15 +6,20 @@ import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
 import type { Schedule, Vm } from "../../api/types";
 import { Button, Menu } from "../../ui/controls";
-import { FormDialog, type Submission } from "../../ui/dialog";
+import { FormDialog, type Submission, type Values } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";
-import { baseName } from "../../ui/format";
+import { baseName, count } from "../../ui/format";
 import { Card, Loaded } from "../../ui/layout";
 import { type Column, Table } from "../../ui/table";
 import { confirmed, interval, shortName, StateCell, timeOrNever, withNumbers } from "./parts";
 
 function ScheduleDialog({ vm, schedule }: { vm?: string; schedule?: Schedule }) {
     const store = useStore();
+    function warn(values: Values) {
+        const keep = Number(values.keep);
+        const excess = schedule && keep > 0 && keep < schedule.keep ? schedule.snapshots.length - keep : 0;
+        return excess > 0 && `${count(excess, "snapshot")} will be deleted, the oldest first.`;
+    }
     async function submit({ values, changes, task }: Submission) {
         const { vm: typed, ...settings } = values;
         const route = path`/vms/${vm ?? String(typed)}/schedules`;
@@ -30,6 +35,7 @@ function ScheduleDialog({ vm, schedule }: { vm?: string; schedule?: Schedule }) 
             title={schedule ? `Change the schedule ${schedule.name}` : "Schedule snapshots"}
             verb={schedule ? "Save" : "Schedule"}
             submit={submit}
+            warn={warn}
         >
             {vm === undefined && <TextField name="vm" label="VM" isRequired />}
             {!schedule && (

@@ -41,11 +41,13 @@ function download(file: string): void {
     }).click();
 }
 
-function actionsOf(store: Store, file: string, entry: FileEntry, user: string | undefined): Action[] {
+function actionsOf(store: Store, file: string, entry: FileEntry, obstacle: string | false | undefined): Action[] {
     const remove = () => store.request("DELETE", path`/files?path=${file}`).then(() => store.refresh());
     const deleting = (
         <FormDialog title={`Delete ${entry.name}`} verb="Delete" isDangerous submit={remove}>
-            <p>{file} is deleted. This cannot be undone.</p>
+            <p>
+                {file} is deleted{entry.type === "directory" ? " if it is empty." : ". This cannot be undone."}
+            </p>
         </FormDialog>
     );
     return [
@@ -59,14 +61,21 @@ function actionsOf(store: Store, file: string, entry: FileEntry, user: string | 
             label: "Delete",
             role: "administrator",
             kind: "danger",
-            unless: user && `In use by ${user}`,
+            unless: obstacle,
             run: () => store.show(deleting),
         },
     ];
 }
 
-function columnsOf(store: Store, { mount, directory }: Place, users: Map<string | null, string>): Column<FileEntry>[] {
+function columnsOf(
+    store: Store,
+    { mount, directory }: Place,
+    users: Map<string | null, string>,
+    isInSnapshots: boolean,
+): Column<FileEntry>[] {
     const fileOf = ({ name }: FileEntry) => `${directory}/${name}`;
+    const obstacleOf = (file: string) =>
+        isInSnapshots ? "Snapshots are deleted as a whole" : users.has(file) && `In use by ${users.get(file)}`;
     const bytes = (title: string, member: "size_bytes" | "allocated_bytes", style: string): Column<FileEntry> => ({
         title,
         class: style,
@@ -106,7 +115,7 @@ function columnsOf(store: Store, { mount, directory }: Place, users: Map<string 
                 <Menu
                     label={`Actions for ${entry.name}`}
                     isCompact
-                    actions={actionsOf(store, fileOf(entry), entry, users.get(fileOf(entry)))}
+                    actions={actionsOf(store, fileOf(entry), entry, obstacleOf(fileOf(entry)))}
                 />
             ),
         },
@@ -171,10 +180,10 @@ function Folder({ mount, directory }: Place) {
             </div>
             {listing.data?.truncated && <Alert tone="note">This folder has more entries than are shown.</Alert>}
             <Loaded query={listing}>
-                {() => (
+                {({ in_snapshots }) => (
                     <LongTable
                         label="Files"
-                        columns={columnsOf(store, { mount, directory }, users)}
+                        columns={columnsOf(store, { mount, directory }, users, in_snapshots)}
                         rows={rows}
                         keyOf={({ name }) => name}
                         empty={search ? "No file matches." : "This folder is empty."}

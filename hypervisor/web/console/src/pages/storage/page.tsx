@@ -17,6 +17,7 @@ import { MaintenanceTab } from "./maintenance";
 import { SpaceMap } from "./map";
 import { PerformanceTab } from "./performance";
 import { QuotasTab } from "./quotas";
+import { SpaceTab } from "./space";
 
 function SummaryTab({ mount }: { mount: string }) {
     const devices = useQuery<Devices>(path`/volumes/${mount}/devices`, { everyMs: 30000, needs: mount });
@@ -104,6 +105,7 @@ function HoldersTab({ mount }: { mount: string }) {
 const TABS = [
     { name: "summary", label: "Summary", Tab: SummaryTab },
     { name: "files", label: "Files", Tab: FilesTab },
+    { name: "space", label: "Space", Tab: SpaceTab },
     { name: "holders", label: "Files in use", Tab: HoldersTab },
     { name: "performance", label: "Performance", Tab: PerformanceTab },
     { name: "quotas", label: "Quotas", Tab: QuotasTab },

@@ -137,7 +137,7 @@ export function QuotasTab({ mount }: { mount: string }) {
             <p>
                 {isOn
                     ? "No limit applies any more. The limits are kept for the next time."
-                    : "All files are counted. Meanwhile the writes of all hosts and VMs wait, for longer with more files."}
+                    : "All files are counted while the VMs keep running. Then all writes pause briefly."}
             </p>
         </FormDialog>
     );

@@ -138,7 +138,7 @@ function CloneDialog({ vm }: Props) {
                 The clone shares its disk blocks with the original, and gets new MAC addresses.
                 {vm.node && " The original is running, so the clone boots as after a power failure."}
             </p>
-            <TextField name="name" label="Name of the clone" value={`${nameOf(vm)}-clone`} isRequired />
+            <TextField name="name" label="Name of the clone" value={`${nameOf(vm)}-clone`} isName isRequired />
             <NewLabelFields from={vm} />
             <Group title="cloud-init">
                 <CloudInitFields isClone />

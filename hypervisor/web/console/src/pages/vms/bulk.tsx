@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One action for several VMs. Each VM gets a task of its own, which the server checks and records like any other.
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { type Method, messageOf } from "../../api/client";
 import { inventoryRoute, keyOf, type VmFilter } from "../../api/inventory";
@@ -42,6 +42,15 @@ export interface Selection {
 export function useSelection(filter: VmFilter): Selection {
     const [keys, setKeys] = useState<ReadonlySet<string>>(new Set());
     useLayoutEffect(() => setKeys(new Set()), [filter]);
+    // The stream names directories, and the selection has IDs.
+    const store = useStore();
+    useEffect(() => {
+        if (keys.size === 0 || !(store.vmChanges?.removed.length || store.vmChanges?.truncated)) return;
+        void fetchAll(store, filter).then(
+            (rows) => setKeys((before) => new Set(rows.map(keyOf).filter((key) => before.has(key)))),
+            () => undefined, // the list shows the error, and an action asks again
+        );
+    }, [store.vmChanges]);
     return { keys, set: (next) => setKeys(new Set(next)), filter };
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The screen and the serial console of a VM. noVNC and xterm.js are loaded when they are first needed.
 import type { ComponentChildren, RefObject } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { socketAddress } from "../../api/client";
 import { useStore } from "../../api/store";
@@ -30,7 +30,7 @@ function useConnection(
     load: () => Promise<{ connect: Connect }>,
     parent: RefObject<HTMLElement | null>,
 ) {
-    const { isConnected } = useStore();
+    const { isConnected, revisions, tasks } = useStore();
     const [phase, setPhase] = useState<Phase>("connecting");
     const [attempt, setAttempt] = useState(0);
     const connection = useRef<Connection>(undefined);
@@ -55,6 +55,11 @@ function useConnection(
             connection.current = undefined;
         };
     }, [address, vm.node, isConnected, attempt]);
+    // A screen can be shared, so it tries again whenever a VM may have come back, as after a revert.
+    const endedCount = [...tasks.values()].filter(({ state }) => state !== "running").length;
+    useEffect(() => {
+        if (route === "/screen" && phase === "disconnected") setAttempt((before) => before + 1);
+    }, [revisions.inventory, endedCount]);
     return { phase: isConnected ? phase : "disconnected", connection, reconnect: () => setAttempt(attempt + 1) };
 }
 

@@ -57,12 +57,20 @@ function CommonFields({ defaults: { engine, vcpus, memory_bytes } = {} }: { defa
     );
 }
 
-function BoardFields({ engine, defaults = {} }: { engine: string; defaults?: Defaults }) {
+// The command gives a VM from a cloud image only a serial console. A user of the console expects a screen.
+function BoardFields({ engine, defaults = {}, hasImage }: { engine: string; defaults?: Defaults; hasImage?: boolean }) {
+    const display = hasImage ? "vga" : undefined;
     return (
         <Group title="Firmware, disk bus and display">
             <SelectField name="uefi" label="Firmware" options={withDefault(FIRMWARES, defaults.uefi)} />
             <SelectField name="disk_bus" label="Disk bus" options={withDefault(busesOf(engine), defaults.disk_bus)} />
-            <SelectField name="display" label="Display" options={withDefault(DISPLAYS, defaults.display)} />
+            <SelectField
+                key={display}
+                name="display"
+                label="Display"
+                value={display}
+                options={withDefault(DISPLAYS, defaults.display)}
+            />
             <CheckField name="tpm" label="TPM 2.0" hint="Windows 11 needs it, and Secure Boot." />
         </Group>
     );
@@ -109,7 +117,7 @@ export function CreateDialog() {
             <FileField name="cdrom" label="Installation ISO" placeholder="None" />
             {engine === "qemu" && <FileField name="second_cdrom" label="Driver ISO" placeholder="None" />}
             <NewLabelFields />
-            <BoardFields engine={engine} defaults={defaults} />
+            <BoardFields engine={engine} defaults={defaults} hasImage={!!chosen.image} />
             <Group title="Cloud image">
                 <FileField
                     name="image"

@@ -7,7 +7,7 @@ import { FormDialog, type Submission } from "../../ui/dialog";
 import { SelectField } from "../../ui/fields";
 import { baseName } from "../../ui/format";
 import { BridgeFields } from "./bridges";
-import { busesOf, nicOf } from "./hardware_fields";
+import { busesOf, labelOf, nicOf, QEMU_BUSES } from "./hardware_fields";
 import { routeOf } from "./state";
 
 export function NetworkDialog({ vm, nic }: { vm: Vm; nic: Nic }) {
@@ -42,6 +42,10 @@ export function NetworkDialog({ vm, nic }: { vm: Vm; nic: Nic }) {
 export function busesInUse(vm: Vm): string[] {
     const buses = (vm.disk_bus ?? "virtio").split(",");
     return vm.disks.map((_, index) => buses[index] ?? buses.at(-1) ?? "virtio");
+}
+
+export function labelOfBus(bus: string): string {
+    return labelOf([["virtio", "VirtIO"], ["ahci", "SATA"], ...QEMU_BUSES], bus);
 }
 
 export function BusDialog({ vm, file }: { vm: Vm; file: string }) {

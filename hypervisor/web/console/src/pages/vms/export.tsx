@@ -34,6 +34,9 @@ function Exported({ file, volume, lost }: { file: string; volume: string; lost: 
 export function ExportDialog({ vm }: { vm: VmState }) {
     const store = useStore();
     const snapshots = useQuery<Snapshot[]>(routeOf(vm, "/snapshots"), { needs: vm.directory }).data ?? [];
+    const newestFirst = [...snapshots]
+        .sort((a, b) => b.made.localeCompare(a.made))
+        .map(({ name }) => [name, `Snapshot ${name}`] as const);
     const volume = store.volumes?.find(({ mount }) => vm.directory.startsWith(`${mount}/`))?.mount ?? "";
     async function submit({ values, task }: Submission) {
         const dialog = store.dialog;
@@ -53,8 +56,13 @@ export function ExportDialog({ vm }: { vm: VmState }) {
             <SelectField
                 name="snapshot"
                 label="Contents"
-                options={[["", "The VM as it is"], ...snapshots.map(({ name }) => [name, `Snapshot ${name}`] as const)]}
-                hint="A VM that runs can be exported only from a snapshot."
+                options={vm.node ? newestFirst : [["", "The VM as it is"], ...newestFirst]}
+                hint={
+                    vm.node
+                        ? "A VM that runs can be exported only from a snapshot. Take one under Snapshots."
+                        : undefined
+                }
+                isRequired={!!vm.node}
             />
         </FormDialog>
     );

@@ -9,8 +9,8 @@ import { size, sizeInput } from "../../ui/format";
 import { Alert, Badge, Card, Empty, Facts } from "../../ui/layout";
 import { Fresh, useRevision } from "../../ui/revision";
 import { Table } from "../../ui/table";
-import { BusDialog, busesInUse, NetworkDialog } from "./devices";
-import { busesOf, DISPLAYS, ENGINES, FIRMWARES, labelOf, NicFields, nicOf, QEMU_BUSES } from "./hardware_fields";
+import { BusDialog, busesInUse, labelOfBus, NetworkDialog } from "./devices";
+import { busesOf, DISPLAYS, ENGINES, FIRMWARES, labelOf, NicFields, nicOf } from "./hardware_fields";
 import { Limits } from "./limits";
 import { PendingChanges, withPending } from "./pending";
 import { can, nameOf, routeOf, unlessOff, unlessVm, useCurrent } from "./state";
@@ -205,6 +205,10 @@ function Settings({ vm: given }: { vm: Vm }) {
     );
 }
 
+function warnOfSaved(vm: Vm): string | false {
+    return vm.status === "saved" && "The VM is saved. With other devices it cannot be restored, but only booted anew.";
+}
+
 function DetachDialog({ vm, title, text, device }: { vm: Vm; title: string; text: string; device: object }) {
     return (
         <FormDialog
@@ -212,6 +216,7 @@ function DetachDialog({ vm, title, text, device }: { vm: Vm; title: string; text
             verb="Remove"
             isDangerous
             submit={({ values, task }) => task("POST", routeOf(vm, "/detach"), { ...device, ...filled(values) })}
+            warn={() => warnOfSaved(vm)}
         >
             <p>{text}</p>
             {vm.node && can(vm, "forced_detach") && (
@@ -236,7 +241,7 @@ function Disks({ vm }: { vm: Vm }) {
     const attach = ({ values: { file, bytes, disk_bus }, task }: Submission) =>
         task("POST", routeOf(vm, "/attach"), { disk: [file === "" ? bytes : file], disk_bus });
     const adding = (
-        <FormDialog title="Add a disk" verb="Add" submit={attach}>
+        <FormDialog title="Add a disk" verb="Add" submit={attach} warn={() => warnOfSaved(vm)}>
             <TextField name="bytes" label="Size" value="32G" />
             <SelectField
                 name="disk_bus"
@@ -252,11 +257,14 @@ function Disks({ vm }: { vm: Vm }) {
             <FileField name="file" label="Existing image" placeholder="None: create a new thin disk" />
         </FormDialog>
     );
+    // A bare name could also mean a disk of that name in another directory.
+    const exactly = (file: string) =>
+        vm.disks.some((other) => other.endsWith(`/${file}`)) ? `${vm.directory}/${file}` : file;
     const growing = (disk: string) => (
         <FormDialog
             title={`Grow ${disk}`}
             verb="Grow"
-            submit={({ values, task }) => task("POST", routeOf(vm, "/resize"), { disk, ...values })}
+            submit={({ values, task }) => task("POST", routeOf(vm, "/resize"), { disk: exactly(disk), ...values })}
         >
             <TextField
                 name="size"
@@ -271,7 +279,7 @@ function Disks({ vm }: { vm: Vm }) {
             vm={vm}
             title={`Remove ${file}`}
             text="The guest loses the disk. The VM keeps it as an unused disk."
-            device={{ disk: [file] }}
+            device={{ disk: [exactly(file)] }}
         />
     );
     return (
@@ -288,7 +296,7 @@ function Disks({ vm }: { vm: Vm }) {
                     { title: "File", width: "35%", cell: ({ file }) => file },
                     {
                         title: "Bus",
-                        cell: ({ bus }) => labelOf([["virtio", "VirtIO"], ["ahci", "SATA"], ...QEMU_BUSES], bus),
+                        cell: ({ bus }) => labelOfBus(bus),
                     },
                     {
                         title: "Size",
@@ -365,6 +373,7 @@ function Nics({ vm }: { vm: Vm }) {
             title="Add a NIC"
             verb="Add"
             submit={({ values, task }) => task("POST", routeOf(vm, "/attach"), { net: [nicOf(values)] })}
+            warn={() => warnOfSaved(vm)}
         >
             <NicFields engine={vm.engine} />
         </FormDialog>

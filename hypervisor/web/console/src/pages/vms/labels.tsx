@@ -26,6 +26,23 @@ export function useKnownLabels(): { folders: string[]; tags: string[] } {
     return { folders: withParents([...own, ...folders.map(({ name }) => name)]), tags: tags.map(({ name }) => name) };
 }
 
+/** Returns a warning about those of these labels that no VM has, which may be mistyped. */
+export function useLabelWarning(): (folders: string[], tags: string[]) => string | false {
+    const counts = useInventory({ limit: 0 }).data?.counts;
+    return (folders, tags) => {
+        if (!counts) return false;
+        const unused = [
+            ...folders
+                .filter((folder) => !counts.folders.some(({ name }) => isWithin(name, folder.toLowerCase())))
+                .map((folder) => `the folder “${folder}”`),
+            ...tags
+                .filter((tag) => !counts.tags.some(({ name }) => name === tag.toLowerCase()))
+                .map((tag) => `the tag “${tag}”`),
+        ];
+        return unused.length > 0 && `No VM has ${unused.join(" or ")}.`;
+    };
+}
+
 export function Tags({ tags = [], onPick }: { tags?: string[]; onPick?: (tag: string) => void }) {
     return (
         <span class="chips">

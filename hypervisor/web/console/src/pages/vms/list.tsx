@@ -9,7 +9,7 @@ import type { Inventory, VmCount, VmRow } from "../../api/types";
 import { Button, Filter, Menu, Search } from "../../ui/controls";
 import { capitalized, count, NONE, size } from "../../ui/format";
 import { Alert, Loaded, PageHead } from "../../ui/layout";
-import { go, link } from "../../ui/route";
+import { go, link, usePageState } from "../../ui/route";
 import { type Column, PagedTable, type Sort } from "../../ui/table";
 import { actionsOf } from "./actions";
 import { SelectionBar, selectionColumn, useSelection } from "./bulk";
@@ -125,8 +125,8 @@ function explainEmpty({ complete, problem, counts }: Inventory): string {
 /** `head` replaces the title and its buttons. */
 export function VmListPage({ host, head }: { host?: string; head?: ComponentChildren }) {
     const store = useStore();
-    const [filter, setFilter] = useState<VmFilter>({ host });
-    const [sort, setSort] = useState<Sort>({ key: "name", isDescending: false });
+    const [filter, setFilter] = usePageState<VmFilter>("filter", { host });
+    const [sort, setSort] = usePageState<Sort>("sort", { key: "name", isDescending: false });
     const [range, setRange] = useState({ offset: 0, limit: 2 * STEP_ROWS });
     const query = useInventory(
         { ...filter, ...range, sort: sort.key as VmSortKey, descending: sort.isDescending },

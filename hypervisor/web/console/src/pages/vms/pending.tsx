@@ -6,6 +6,7 @@ import { Button } from "../../ui/controls";
 import { size } from "../../ui/format";
 import { Alert, Card } from "../../ui/layout";
 import { Table } from "../../ui/table";
+import { busesInUse, labelOfBus } from "./devices";
 import { routeOf } from "./state";
 
 const LABELS: Partial<Record<string, string>> = {
@@ -36,7 +37,9 @@ export function withPending(vm: Vm): Vm {
     return Object.fromEntries(members) as unknown as Vm;
 }
 
-function describe(member: string, value: unknown): string {
+function describe(vm: Vm, member: string): string {
+    const value = ({ ...vm } as Record<string, unknown>)[member];
+    if (member === "disk_bus") return busesInUse(vm).map(labelOfBus).join(", ");
     if (typeof value === "number") return member.endsWith("_bytes") ? size(value) : String(value);
     if (typeof value === "string") return value || "Empty";
     if (typeof value === "boolean") return value ? "Yes" : "No";
@@ -56,7 +59,6 @@ export function PendingAlert({ vm }: { vm: Vm }) {
 export function PendingChanges({ vm }: { vm: Vm }) {
     const store = useStore();
     const withdraw = (name: string) => () => store.perform("PATCH", routeOf(vm), { cancel_pending: [name] });
-    const now: Record<string, unknown> = { ...vm };
     if (!vm.pending) return null;
     return (
         <Card title="Pending changes" actions={<Button label="Withdraw all" role="operator" run={withdraw("all")} />}>
@@ -67,8 +69,8 @@ export function PendingChanges({ vm }: { vm: Vm }) {
                 empty="None."
                 columns={[
                     { title: "Setting", cell: ([member]) => LABELS[member] ?? member.replaceAll("_", "-") },
-                    { title: "Now", cell: ([member]) => describe(member, now[member]) },
-                    { title: "After the next boot", cell: ([member, value]) => describe(member, value) },
+                    { title: "Now", cell: ([member]) => describe(vm, member) },
+                    { title: "After the next boot", cell: ([member]) => describe(withPending(vm), member) },
                     {
                         title: "",
                         cell: ([member]) => (

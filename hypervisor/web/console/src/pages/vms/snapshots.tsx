@@ -99,6 +99,7 @@ function SnapshotButtons({
                     {vm.node}.
                 </p>
             )}
+            {!vm.node && memory && <p>The snapshot includes the memory, so the VM starts, and continues from it.</p>}
         </FormDialog>
     );
     const deleting = (

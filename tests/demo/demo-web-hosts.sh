@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# The hosts of demo-web: the network of their VMs, and their power switches. Source this file after tests/web/cluster.sh.
+# The hosts of demo-web: the network of their VMs, their logs, and their power switches. Source this file after tests/web/cluster.sh.
 #
 # Each host's br0 has a cable to the bridge "guests" of the switch, where a DHCP server listens. That network, 10.78.0.0/24,
 # has no way out.
@@ -14,7 +14,23 @@ web_node_prepare() {
     on "$1" sh -ec '
         ip link add name br0 up type bridge forward_delay 0
         ip link set eth1 master br0 up
-        ip address add "10.78.0.$1/24" dev br0' sh "${NODE_ID[$1]}"
+        ip address add "10.78.0.$1/24" dev br0
+        ip route replace default via 10.78.0.254' sh "${NODE_ID[$1]}" # so that `--net auto` takes br0
+    _demo_journal_start "$1"
+}
+
+# The host's own journald, which gets what the daemons write to their files.
+_demo_journal_start() {
+    local source
+    printf '%s\n' '[Journal]' Storage=volatile ReadKMsg=no Audit= ForwardToWall=no > /etc/systemd/journald.conf
+    printf '%032d\n' 1 > /etc/machine-id
+    on "$1" mkdir -p /run/systemd
+    _web_daemon "$1" journald /lib/systemd/systemd-journald
+    wait_until 30 "journald of $1" on "$1" test -S /run/systemd/journal/stdout
+    for source in lunfs:lunfsd corosync:corosync listen:lunvm web:lunvm-web; do
+        touch "$RUN_DIR/$1/log/${source%:*}"
+        _web_daemon "$1" journald systemd-cat --identifier "${source#*:}" tail -n 50 -F "$RUN_DIR/$1/log/${source%:*}"
+    done
 }
 
 demo_dhcp_start() {

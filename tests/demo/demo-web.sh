@@ -39,11 +39,11 @@ demo_web_works() {
 # demo_web_address VM: as its guest agent tells it.
 demo_web_address() { _demo_web_get "/api/v1/vms/$1/addresses" | grep -o '10\.78\.0\.[0-9]*'; }
 
-# demo_web_task PATH JSON
+# demo_web_task PATH JSON [CURL_OPTION...]
 demo_web_task() {
     local token
     token=$(_demo_web_get /api/v1/session | jq -r .csrf_token)
-    _demo_web_get "/api/v1$1?wait=60" --header "X-CSRF-Token: $token" --json "$2" | jq -e 'select(.state == "succeeded") // halt_error | .title'
+    _demo_web_get "/api/v1$1?wait=60" --header "X-CSRF-Token: $token" --json "$2" "${@:3}" | jq -e 'select(.state == "succeeded") // halt_error | .title'
 }
 
 # Returns the command's exit status.

@@ -25,6 +25,7 @@
 #   WEB_PACEMAKER=1   also start Pacemaker, and offer the functions of tests/ha/pacemaker.sh; HA is not enabled
 #   WEB_MOCK_KVM=1    lunvm is the one with the mock of KVM (mock_kvm/guest.h), and VMs run on the compact engine;
 #                     this ends if $BUILD/lunvm is built again meanwhile
+#   WEB_SERVICE=service  the nodes run `lunvm host service`, which also starts the jobs that are due
 #   WEB_STALLABLE     the nodes that web_lun_stall works on (default: n3); their I/O is slower
 #   WEB_OPERATOR      the account with the role operator (default: jörg müller)
 #   WEB_PORT          n1's port, followed by those of n2 and n3 (default: free ports)
@@ -115,7 +116,7 @@ _web_node_start() {
     lunfs_mount "$node"
     ! declare -F web_node_prepare > /dev/null || web_node_prepare "$node"
     [ -z "${WEB_PACEMAKER:-}" ] || node_prepare "$node"
-    _web_daemon "$node" listen lunvm listen
+    _web_daemon "$node" listen lunvm host "${WEB_SERVICE:-listen}"
     wait_until 30 "lunvm listen on $node" _web_listens "$node" 7712
     [ -z "${WEB_PACEMAKER:-}" ] || pacemaker_start "$node"
 }

@@ -3,7 +3,6 @@
 // and its place, with the link down: a guess could put the guest on the wrong network.
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #include "base/cli/value.h"
 #include "base/json.h"
@@ -13,6 +12,7 @@
 #include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/operations/import/import_plan.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/hardware/bridge.h"
 #include "hypervisor/vm/vm_nics.h"
 
 enum { SETTINGS_BYTES = 512 };
@@ -90,9 +90,7 @@ static bool check_value(const struct source_vm *vm, const char *value, struct te
 
 static bool is_host_bridge(const char *name)
 {
-    TEXT(path, SOURCE_NAME_BYTES + 32);
-    text_add(&path, "/sys/class/net/%s/bridge", name);
-    return *name != '\0' && strpbrk(name, "/,=") == NULL && access(path.bytes, F_OK) == 0;
+    return *name != '\0' && strpbrk(name, "/,=") == NULL && bridge_exists(name);
 }
 
 static enum card_model choose_model(const struct import_plan *plan, const struct source_nic *nic,

@@ -142,6 +142,12 @@ struct json_object *bridge_list(void)
     return bridges;
 }
 
+bool bridge_exists(const char *name)
+{
+    struct bridge bridge = {.name = name};
+    return strlen(name) < IFNAMSIZ && read_bridge(&bridge) == 0 && bridge.is_bridge;
+}
+
 static void add_if_bridge(struct paths *names, const char *name)
 {
     struct bridge bridge = {.name = name};

@@ -23,6 +23,8 @@ struct bridge {
     bool has_ports, has_vlan_uplink;
 };
 
+// Whether this process's network has such a bridge, up or not.
+bool bridge_exists(const char *name);
 // Finds the bridge and checks that it can have a port in `vlan`.
 bool bridge_find(struct bridge *bridge, const char *name, unsigned vlan, struct text *why);
 // Adds a sentence for each thing that keeps such a port from reaching other hosts.

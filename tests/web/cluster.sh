@@ -28,6 +28,7 @@
 #   WEB_SERVICE=service  the nodes run `lunvm host service`, which also starts the jobs that are due
 #   WEB_STALLABLE     the nodes that web_lun_stall works on (default: n3); their I/O is slower
 #   WEB_OPERATOR      the account with the role operator (default: jörg müller)
+#   WEB_PASSWORD_START   what each password begins with (default: "süß ")
 #   WEB_PORT          n1's port, followed by those of n2 and n3 (default: free ports)
 #   LUN_MIB           the size of the volume (default: 1024)
 #
@@ -92,7 +93,7 @@ _web_accounts() {
     _web_account "$WEB_OPERATOR" --gid nogroup --groups lunvm-operator
     _web_account guest --gid nogroup
     for user in viewer "$WEB_OPERATOR" admin guest; do
-        echo "$user:süß $(head -c 12 /dev/urandom | base64 | tr '+/' 'xy')"
+        echo "$user:${WEB_PASSWORD_START-süß }$(head -c 12 /dev/urandom | base64 | tr '+/' 'xy')"
     done | install -m 600 /dev/stdin "$RUN_DIR/passwords"
     chpasswd --crypt-method SHA512 < "$RUN_DIR/passwords"
 }

@@ -61,12 +61,14 @@ await browserCase("a VM's backup has failed when its job could not reach the pla
     await user.see("vault", user.row("nightly"));
 });
 
-await browserCase("a VM from a cloud image gets a screen", async (user) => {
+await browserCase("an error names the field, and a VM from a cloud image gets a screen", async (user) => {
     await script('truncate -s 8M "$0/cloud.raw"');
     await user.follow("VMs");
     await user.click("Create");
-    await user.fill({ Name: "cloud", Image: `${MOUNT}/cloud.raw` });
-    await user.submit("Create");
+    await user.fill({ Name: "cloud", Image: `${MOUNT}/cloud.raw`, Memory: "512" });
+    await user.click("Create", user.dialog);
+    await user.see("invalid “Memory” '512'", user.dialog.getByRole("alert"));
+    await user.submit("Create", { Memory: "64M" });
     await expectVm("cloud", { display: "vga" });
     await lunvm("delete", "cloud");
 });

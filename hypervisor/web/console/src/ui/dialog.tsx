@@ -73,6 +73,15 @@ function submitWhenLoaded(event: Event): void {
     observer.observe(form, { childList: true, subtree: true, attributes: true });
 }
 
+// A command names its options, and a field is called after the option that it sets. Commands in backquotes stay.
+function withLabels(message: string, form: HTMLFormElement | null): string {
+    return message.replace(/`[^`]*`|(?<=^|[ (])--([a-z][a-z0-9-]*)/g, (part, option?: string) => {
+        const field = option && form?.querySelector<HTMLInputElement>(`[name="${option.replaceAll("-", "_")}"]`);
+        const label = field && field.labels?.[0]?.textContent;
+        return label ? `“${label}”` : part;
+    });
+}
+
 class TaskFailure extends Error {
     constructor(readonly task: Task) {
         super(task.state === "failed" ? (task.error ?? "") : "Cancelled.");
@@ -150,7 +159,7 @@ export function FormDialog(props: FormProps) {
             onDone?.(values);
         } catch (error) {
             const failed = error instanceof TaskFailure ? error.task : undefined;
-            if (isOpen()) setState({ error: messageOf(error), failed });
+            if (isOpen()) setState({ error: withLabels(messageOf(error), form.current), failed });
             else if (failed) store.announce(failed);
             else store.notify(`${title}: ${messageOf(error)}`, true);
         }

@@ -35,6 +35,10 @@ function targetOf({ kind, vm_id, hosts }: Condition): string | undefined {
     return hosts?.length && kind !== "setup" ? link("hosts") : undefined;
 }
 
+function withCommands(text: string) {
+    return text.split(/`([^`]*)`/).map((part, index) => (index % 2 ? <code key={index}>{part}</code> : part));
+}
+
 function Row(condition: Condition) {
     const { level, message, detail, remedy, check, hosts } = condition;
     const href = targetOf(condition);
@@ -49,8 +53,8 @@ function Row(condition: Condition) {
             <Icon name={level} />
             <div>
                 <span class="unseen">{level}: </span>
-                {href ? <a href={href}>{text}</a> : text}
-                {(detail ?? remedy) && <small>{[detail, remedy].filter(Boolean).join(" · ")}</small>}
+                {href ? <a href={href}>{withCommands(text)}</a> : withCommands(text)}
+                {(detail ?? remedy) && <small>{withCommands([detail, remedy].filter(Boolean).join(" · "))}</small>}
             </div>
         </li>
     );

@@ -48,7 +48,7 @@ await browserCase("fault tolerance is enabled, tested and disabled", async (user
     await user.fill({ "Host of the standby": "n3", "Give up a silent standby after": "1min" });
     await photograph(user, "tolerance-dialog");
     await user.click("Enable", user.dialog);
-    await user.see("invalid --timeout", user.dialog);
+    await user.see("invalid “Give up a silent standby after”", user.dialog);
     await user.submit("Enable", { "Give up a silent standby after": "8s" });
     assert.deepEqual([(await status()).standby, (await status()).timeout_ms], ["n3", 8000]);
     await user.see("Standby ready", card);

@@ -92,7 +92,7 @@ await browserCase("the engine: what QEMU adds is offered, and what it lacks is n
     await user.click("Edit settings");
     await user.fill({ Engine: "compact" });
     await user.click("Save", user.dialog);
-    await user.see("needs --engine qemu", user.dialog);
+    await user.see("needs “Engine” qemu", user.dialog);
     await user.click("Close", user.dialog);
     await shell("on", "n1", "lunvm", "detach", "fixed", "--net", (await lunvm("show", "fixed")).cards[0].mac);
     await user.click("Start");

@@ -247,8 +247,8 @@ void export_block_status(const struct export *export, struct export_status *stat
     if (status->direct_obstacle == NULL && has_file_as_lun(volume->luns))
         status->direct_obstacle = "a LUN of the volume is a file";
     if (status->direct_obstacle == NULL && atomic_load(&export->served.disk.is_standby) &&
-        !export->options.has_no_image_lock)
-        status->direct_obstacle = "it is in standby";
+        !export->options.has_no_image_lock && atomic_load(&export->block->routes.needs_ownership))
+        status->direct_obstacle = "it is in standby, and the loaded module is that of 0.4.0";
     if (status->direct_obstacle == NULL &&
         atomic_load(&export->block->routes.missed_count) >= MISSED_COUNT_MAX)
         status->direct_obstacle = "its last 1,000 reads and writes have all passed the daemon";

@@ -65,6 +65,7 @@ struct pass_routes {
     _Atomic(struct pass *) pass; // that is held, or NULL. Only the I/O thread lets go
     bool is_recalled, is_off;
     bool has_had_offers;            // since the last drain
+    atomic_bool needs_ownership;    // the kernel cannot tell a reader from a writer (rule 63)
     _Atomic uint64_t reads, writes; // that took a route
     _Atomic uint64_t flushes;       // that the kernel has sent
     _Atomic uint64_t missed_count;  // reads and writes without a route, since the last with one

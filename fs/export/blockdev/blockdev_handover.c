@@ -135,12 +135,14 @@ static void review_in_standby(struct blockdev_handover *handover)
     release(handover);
 }
 
-static void admit(struct blockdev_handover *handover, bool serves_reads)
+// `may_be_locked`: some of the marked reads may be those of a process with the write lock.
+static void admit(struct blockdev_handover *handover, bool may_be_locked)
 {
     handover->pause_ms = 0;
-    if (serves_reads && !handover->can_read)
+    if (!handover->can_read)
         handover->can_read = tell(handover, BLOCKDEV_PREPARE_READS, false) == 0;
-    blockdev_queue_admit(handover->queue, !serves_reads || !handover->can_read ? BLOCKDEV_ADMIT_NONE
+    blockdev_queue_admit(handover->queue, !handover->can_read ? BLOCKDEV_ADMIT_NONE
+                                          : may_be_locked     ? BLOCKDEV_ADMIT_UNLOCKED_READS
                                           : handover->has_no_image_lock ? BLOCKDEV_ADMIT_ALL_READS
                                                                         : BLOCKDEV_ADMIT_READS);
 }
@@ -171,7 +173,7 @@ static int take(struct blockdev_handover *handover, const struct blockdev_writer
         handover->tend_cache(handover, true); // what was read in standby may be stale
         open_queue(handover);
     } else if (result == -ESTALE || is_final) {
-        admit(handover, !writer->uses_locks);
+        admit(handover, writer->uses_locks);
     } else {
         int last_ms = handover->pause_ms;
         handover->pause_ms = last_ms == 0             ? PAUSE_MS_MIN
@@ -191,19 +193,19 @@ static int serve_in_standby(struct blockdev_handover *handover)
     if (!blockdev_queue_survey(handover->queue, &has_writes))
         return -1;
     if (handover->has_no_image_lock && !has_writes) { // no lock to look for while a guest boots
-        admit(handover, true);
+        admit(handover, false);
         return -1;
     }
     const struct process_identity *known =
         handover->writer.process.pid != 0 ? &handover->writer.process : &handover->candidate;
     if (handover->find_users(handover, known, BLOCKDEV_SEARCH_LOCKER, &users) != 0) {
-        admit(handover, false);
+        admit(handover, true);
         return -1;
     }
     handover->candidate = users.opener.pid != 0 ? users.opener : users.any;
     if (blockdev_users_need_disk(&users, has_writes, &writer))
         return take(handover, &writer);
-    admit(handover, true);
+    admit(handover, false);
     return -1;
 }
 

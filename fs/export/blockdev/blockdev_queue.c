@@ -11,9 +11,14 @@
 
 enum { TURN_REQUESTS = 32, TURN_BYTES = 2 << 20 };
 
+static bool is_change(enum virtio_block_kind kind)
+{
+    return kind != VIRTIO_BLOCK_READ && kind != VIRTIO_BLOCK_FLUSH;
+}
+
 static bool is_write(const struct blockdev_slot *slot)
 {
-    return slot->block.kind != VIRTIO_BLOCK_READ && slot->block.kind != VIRTIO_BLOCK_FLUSH;
+    return is_change(slot->block.kind);
 }
 
 static struct blockdev_slot *pop(struct blockdev_slots *list)
@@ -148,6 +153,20 @@ static enum export_turn serve(struct export_source *source)
     return EXPORT_IDLE;
 }
 
+static bool is_covered(enum blockdev_admission admitted, enum virtio_block_kind kind,
+                       const struct blockdev_origin *origin)
+{
+    return admitted == BLOCKDEV_ADMIT_UNLOCKED_READS
+               ? origin->is_unlocked
+               : admitted != BLOCKDEV_ADMIT_NONE && !is_change(kind);
+}
+
+bool blockdev_queue_admits(const struct blockdev_queue *queue, enum virtio_block_kind kind,
+                           const struct blockdev_origin *origin)
+{
+    return queue->is_open ? !origin->is_other_writer : is_covered(queue->lasting, kind, origin);
+}
+
 void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_block_request *block,
                             const struct blockdev_origin *origin)
 {
@@ -158,8 +177,7 @@ void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_bloc
     slot->block.vector_count = 1;
     slot->origin = *origin;
     slot->is_retried = slot->is_surveyed = false;
-    bool is_admitted =
-        queue->is_open ? !origin->is_other_writer : queue->serves_reads && !is_write(slot);
+    bool is_admitted = blockdev_queue_admits(queue, block->kind, origin);
     if (queue->is_failing || (is_admitted && requests->ring.problem == NULL)) {
         TAILQ_INSERT_TAIL(&queue->ready, slot, link);
         export_lane_activate(requests->lane, &requests->source);
@@ -171,6 +189,12 @@ void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_bloc
 
 // --- admission -----------------------------------------------------------------------------------
 
+static void check_readers(struct blockdev_queue *queue, bool is_on)
+{
+    if (queue->transport->check_readers != NULL)
+        queue->transport->check_readers(queue, is_on);
+}
+
 struct opening {
     struct blockdev_queue *queue;
     pid_t writer;
@@ -181,6 +205,7 @@ static bool open_step(void *argument)
     const struct opening *opening = argument;
     struct blockdev_queue *queue = opening->queue;
     queue->is_open = true;
+    check_readers(queue, false);
     if (queue->transport->expect_writer != NULL)
         queue->transport->expect_writer(queue, opening->writer);
     if (queue->requests->ring.problem != NULL && !queue->is_failing)
@@ -204,7 +229,8 @@ static bool close_step(void *argument)
     struct blockdev_queue *queue = argument;
     struct export_queue *requests = queue->requests;
     struct export_request *request;
-    queue->is_open = queue->serves_reads = false;
+    queue->is_open = false;
+    queue->lasting = BLOCKDEV_ADMIT_NONE;
     while ((request = TAILQ_FIRST(&requests->waiting)) != NULL) {
         struct blockdev_slot *slot = blockdev_slot_of(request);
         TAILQ_REMOVE(&requests->waiting, request, waiting);
@@ -271,9 +297,13 @@ static bool admit_step(void *argument)
 {
     const struct admission *admission = argument;
     struct blockdev_queue *queue = admission->queue;
-    queue->serves_reads |= admission->admitted == BLOCKDEV_ADMIT_ALL_READS;
+    if (admission->admitted != BLOCKDEV_ADMIT_NONE) {
+        bool is_all = admission->admitted == BLOCKDEV_ADMIT_ALL_READS;
+        queue->lasting = is_all ? BLOCKDEV_ADMIT_ALL_READS : BLOCKDEV_ADMIT_UNLOCKED_READS;
+        check_readers(queue, !is_all);
+    }
     for (struct blockdev_slot *slot; (slot = pop(&queue->surveyed)) != NULL;) {
-        if (admission->admitted != BLOCKDEV_ADMIT_NONE && !is_write(slot))
+        if (is_covered(admission->admitted, slot->block.kind, &slot->origin))
             TAILQ_INSERT_TAIL(&queue->ready, slot, link);
         else
             finish(slot, -EIO);

@@ -33,10 +33,13 @@ bool blockdev_queue_survey(struct blockdev_queue *queue, bool *has_writes);
 
 enum blockdev_admission {
     BLOCKDEV_ADMIT_NONE,
-    BLOCKDEV_ADMIT_READS,     // and flushes
-    BLOCKDEV_ADMIT_ALL_READS, // also those to come, until the queue is closed
+    // Reads whose sender the driver has found to have no write lock, also those to come.
+    BLOCKDEV_ADMIT_UNLOCKED_READS,
+    BLOCKDEV_ADMIT_READS,     // those, and the other marked reads and flushes
+    BLOCKDEV_ADMIT_ALL_READS, // and all that are to come
 };
-// Serves these of the marked requests, and fails the others.
+// Serves these of the marked requests, and fails the others. Those to come are served until the
+// queue is closed.
 void blockdev_queue_admit(struct blockdev_queue *queue, enum blockdev_admission admitted);
 
 // Marks the writes that wait for space only because their sender is unknown. False if there are

@@ -2,6 +2,7 @@
 // The side of blockdev_queue.h that faces a driver. Everything here runs on the I/O thread.
 #pragma once
 
+#include "fs/export/blockdev/blockdev_queue.h"
 #include "fs/export/queue/export_queue_private.h"
 
 enum { BLOCKDEV_QUEUE_DEPTH = 128, BLOCKDEV_SECTOR_BYTES = 512 };
@@ -10,6 +11,7 @@ enum { BLOCKDEV_QUEUE_DEPTH = 128, BLOCKDEV_SECTOR_BYTES = 512 };
 struct blockdev_origin {
     enum export_sender sender;
     bool is_other_writer; // see blockdev_queue_open
+    bool is_unlocked;     // a read whose sender cannot have QEMU's write lock
     bool has_pages; // the transport can transfer these pages, so the fast path needs no buffer
     struct pass_routes *routes; // that want to know if it lies in a hole; may be NULL
 };
@@ -38,6 +40,9 @@ struct blockdev_transport {
     void (*answer)(struct blockdev_slot *slot, int error);
     // See blockdev_queue_open. May be NULL.
     void (*expect_writer)(struct blockdev_queue *queue, pid_t writer);
+    // While this is on, the kernel finds out `is_unlocked`, and transfers no other read by itself.
+    // May be NULL.
+    void (*check_readers)(struct blockdev_queue *queue, bool is_on);
     // Makes the kernel stop its own transfers, and is called until it returns true. May be NULL.
     bool (*quiesce)(struct blockdev_queue *queue);
     // The queue is closed and has no request in flight. Frees it, now or later.
@@ -51,7 +56,7 @@ struct blockdev_queue {
     struct export_queue *requests; // NULL once it is stopped
     int attention;
     bool is_open, is_failing;
-    bool serves_reads; // although it is closed
+    enum blockdev_admission lasting; // of the requests to come while it is closed
     struct blockdev_slots held, surveyed, ready;
     struct blockdev_slot slots[BLOCKDEV_QUEUE_DEPTH];
 };
@@ -63,6 +68,9 @@ void blockdev_queue_init(struct blockdev_queue *queue, const struct blockdev_tra
 // count.
 void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_block_request *block,
                             const struct blockdev_origin *origin);
+// Whether such a request is served without being held.
+bool blockdev_queue_admits(const struct blockdev_queue *queue, enum virtio_block_kind kind,
+                           const struct blockdev_origin *origin);
 // For a transport's `retry`: the request begins again, with a buffer and a new lease check.
 void blockdev_queue_repeat(struct export_request *request);
 

@@ -80,6 +80,7 @@ enum {
     DIRECT_CACHED = 4,
     DIRECT_OTHER_WRITER = 8,   // see struct direct_settings
     DIRECT_ROUTE_FOLLOWS = 16, // with DIRECT_NO_ROUTE: one begins within the next MiB
+    DIRECT_UNLOCKED = 32,      // see DIRECT_CHECK_READERS
 };
 
 // It may stand for several adjacent requests of the device.
@@ -248,3 +249,7 @@ struct direct_offers {
 #define DIRECT_WITHDRAW       _IOW(DIRECT_IOCTL_TYPE, 0x21, struct direct_range)
 // No note is added after it: the writes in flight go to the session. A recall does the same.
 #define DIRECT_WITHDRAW_ALL   _IO(DIRECT_IOCTL_TYPE, 0x22)
+// While this is 1, only unlocked reads take a route or a hole, and only they get DIRECT_UNLOCKED.
+// Their sender is a process, and no device node that it has open for writing has a POSIX or OFD
+// lock. A session begins with 0. ENOTTY: the module of 0.4.0.
+#define DIRECT_CHECK_READERS  _IOW(DIRECT_IOCTL_TYPE, 0x23, __u32)

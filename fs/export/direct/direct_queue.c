@@ -54,7 +54,7 @@ struct direct_queue {
 };
 
 #define QUEUE_OF(pointer, member)                                                                  \
-    ((struct direct_queue *)(void *)((char *)(pointer)-offsetof(struct direct_queue, member)))
+    ((struct direct_queue *)(void *)((char *)(pointer) - offsetof(struct direct_queue, member)))
 
 // --- routes --------------------------------------------------------------------------------------
 
@@ -271,14 +271,16 @@ static void receive(struct direct_queue *queue, const struct direct_request *req
     bool has_no_route = (request->flags & DIRECT_NO_ROUTE) != 0;
     bool unmaps =
         block.kind == VIRTIO_BLOCK_DISCARD || (block.kind == VIRTIO_BLOCK_ZERO && block.may_unmap);
-    // In standby the hand-over must see every write, and perhaps every read (rule 63).
-    bool may_route = !common->is_failing && (common->is_open || (common->serves_reads && is_read));
-    const struct blockdev_origin origin = {
-        .sender =
-            (request->flags & DIRECT_CACHED) != 0 ? EXPORT_SENDER_CACHE : EXPORT_SENDER_PROGRAM,
-        .is_other_writer = (request->flags & DIRECT_OTHER_WRITER) != 0,
-        .has_pages = block.length >= SEND_BYTES_MIN,
-        .routes = may_route && (unmaps || (is_read && has_no_route)) ? queue->routes : NULL};
+    struct blockdev_origin origin = {.sender = (request->flags & DIRECT_CACHED) != 0
+                                                   ? EXPORT_SENDER_CACHE
+                                                   : EXPORT_SENDER_PROGRAM,
+                                     .is_other_writer = (request->flags & DIRECT_OTHER_WRITER) != 0,
+                                     .is_unlocked = (request->flags & DIRECT_UNLOCKED) != 0,
+                                     .has_pages = block.length >= SEND_BYTES_MIN};
+    // In standby the hand-over must see every request that is not admitted in advance (rule 63).
+    bool may_route = !common->is_failing &&
+                     (common->is_open || blockdev_queue_admits(common, block.kind, &origin));
+    origin.routes = may_route && (unmaps || (is_read && has_no_route)) ? queue->routes : NULL;
     CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
     bool is_unmapped =
         has_no_route && may_route &&
@@ -361,6 +363,18 @@ static void expect_writer(struct blockdev_queue *common, pid_t writer)
     configure(queue->session, writer);
 }
 
+// A module that lacks this marks no read as unlocked, so it gets no routes for those.
+static bool set_reader_checks(int session, uint32_t is_on)
+{
+    return ioctl(session, DIRECT_CHECK_READERS, &is_on) == 0;
+}
+
+static void check_readers(struct blockdev_queue *common, bool is_on)
+{
+    const struct direct_queue *queue = QUEUE_OF(common, common);
+    CHECK(set_reader_checks(queue->session, is_on) || errno == ENOTTY);
+}
+
 // --- life ----------------------------------------------------------------------------------------
 
 // The thread may sleep after the sources' turns, so the drain is looked for here too.
@@ -426,6 +440,7 @@ int direct_queue_start(const struct blockdev_queue_config *config, struct blockd
                                                         .copy = copy_data,
                                                         .answer = answer,
                                                         .expect_writer = expect_writer,
+                                                        .check_readers = check_readers,
                                                         .quiesce = quiesce,
                                                         .stop = stop};
     int session = attach(config);
@@ -439,6 +454,7 @@ int direct_queue_start(const struct blockdev_queue_config *config, struct blockd
     queue->collector.serve = serve_collector;
     queue->routes = config->routes;
     queue->routes->table = &queue->table;
+    atomic_store(&queue->routes->needs_ownership, !set_reader_checks(session, false));
     queue->session = session;
     queue->writer = DIRECT_SAME_WRITER;
     blockdev_queue_init(&queue->common, &transport, config->requests, config->attention);

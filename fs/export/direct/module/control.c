@@ -103,6 +103,7 @@ static int control_release(struct inode *inode, struct file *file)
     wait_event_idle(disk->news, routes_are_drained(disk) && sends_have_ended(disk));
     mutex_lock(&disk->session_mutex);
     configure(disk, &(struct direct_settings){.writer_pid = DIRECT_SAME_WRITER});
+    WRITE_ONCE(disk->checks_readers, false);
     sends_reap(disk, NULL);
     routes_release(disk);
     requests_take_back(disk);
@@ -172,6 +173,15 @@ static int end_range(struct disk *disk, unsigned command, const void __user *arg
     return 0;
 }
 
+static int check_readers(struct disk *disk, const u32 __user *argument)
+{
+    u32 is_on;
+    if (get_user(is_on, argument) != 0)
+        return -EFAULT;
+    WRITE_ONCE(disk->checks_readers, is_on != 0);
+    return 0;
+}
+
 static int obey_session(struct disk *disk, unsigned command, void __user *argument)
 {
     struct direct_answer answer;
@@ -207,6 +217,8 @@ static int obey_session(struct disk *disk, unsigned command, void __user *argume
         if (copy_from_user(&settings, argument, sizeof(settings)) != 0)
             return -EFAULT;
         return configure(disk, &settings);
+    case DIRECT_CHECK_READERS:
+        return check_readers(disk, argument);
     case DIRECT_REAP:
         return argument != NULL ? sends_reap(disk, argument) : -EFAULT;
     case DIRECT_ADD_HOLE:

@@ -53,9 +53,6 @@ enum { OTHER_FLUSHES, OTHER_HOLE_READS, OTHER_HOLE_DISCARDS, OTHER_KINDS };
 
 enum { WAITING_UNCACHED, WAITING_CACHED, WAITING_KINDS };
 
-// Marks a change by another process than the session's writer.
-#define REQ_OTHER_WRITER REQ_DRV
-
 struct disk {
     struct kref references; // the list of devices, the gendisk, the session
     struct gendisk *gendisk;
@@ -76,7 +73,7 @@ struct disk {
     unsigned lun_count;
     struct direct_count __percpu *other_counts; // OTHER_KINDS on each CPU
     struct direct_count others_collected[OTHER_KINDS];
-    bool sends_flushes;
+    bool sends_flushes, checks_readers;
     struct pid *writer; // transfers only compare it
     u64 change_count;   // raised whenever a flush that has begun stops being the last one needed
     unsigned changes_in_progress;
@@ -121,6 +118,17 @@ static inline bool is_uncached(const struct bio *bio)
 {
     return bio_op(bio) != REQ_OP_WRITE ||
            (bio->bi_opf & (REQ_SYNC | REQ_IDLE | REQ_META)) == (REQ_SYNC | REQ_IDLE);
+}
+
+// sender_note gives a bio the driver's one flag, whose meaning depends on the operation.
+static inline bool is_of_other_writer(const struct bio *bio)
+{
+    return (bio->bi_opf & REQ_DRV) && bio_op(bio) != REQ_OP_READ;
+}
+
+static inline bool is_unlocked_read(const struct bio *bio)
+{
+    return (bio->bi_opf & REQ_DRV) && bio_op(bio) == REQ_OP_READ;
 }
 
 static inline bool route_admits(const struct route *route, const struct bio *bio)
@@ -200,6 +208,11 @@ void transfer_defer(struct disk *disk, struct bio *bio);
 bool transfer_is_aligned(struct bio *bio, unsigned mask);
 // Makes a bio that is meant for a LUN independent of the sender's cgroup and priority.
 void transfer_detach(struct bio *clone);
+
+// --- senders.c -----------------------------------------------------------------------------------
+
+// In the context that has submitted the bio.
+void sender_note(const struct disk *disk, struct bio *bio);
 
 // --- counts.c ------------------------------------------------------------------------------------
 

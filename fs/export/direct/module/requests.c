@@ -131,7 +131,7 @@ static bool has_data(u8 operation)
 static bool can_follow(const struct bio_list *bios, const struct bio *next)
 {
     const struct bio *first = bios->head;
-    const blk_opf_t alone = REQ_PREFLUSH | REQ_FUA | REQ_OTHER_WRITER;
+    const blk_opf_t alone = REQ_PREFLUSH | REQ_FUA | REQ_DRV;
     return next != NULL && ((first->bi_opf | next->bi_opf) & alone) == 0 &&
            bio_op(first) == REQ_OP_WRITE && bio_op(next) == REQ_OP_WRITE && !is_uncached(first) &&
            !is_uncached(next) && next->bi_iter.bi_sector == bio_end_sector(bios->tail) &&
@@ -176,8 +176,10 @@ static struct direct_request describe(const struct disk *disk, unsigned tag)
             DIRECT_NO_ROUTE | (does_route_follow(disk, bio) ? DIRECT_ROUTE_FOLLOWS : 0);
     if (!is_uncached(bio))
         request.flags |= DIRECT_CACHED;
-    if (bio->bi_opf & REQ_OTHER_WRITER)
+    if (is_of_other_writer(bio))
         request.flags |= DIRECT_OTHER_WRITER;
+    if (is_unlocked_read(bio))
+        request.flags |= DIRECT_UNLOCKED;
     return request;
 }
 

@@ -2,7 +2,7 @@
 // A bio's way along a route to the LUN, and back.
 #include <linux/blk-cgroup.h>
 #include <linux/ktime.h>
-#include <linux/sched/signal.h>
+#include <linux/sched.h>
 
 #include "lunfs_direct.h"
 
@@ -96,13 +96,15 @@ static bool is_gate_open(const struct disk *disk, u64 now_ns)
     return now_ns < READ_ONCE(*disk->lease_ns);
 }
 
-// True: the caller is counted in `*epoch`, and `found` is a copy of the route.
+// True: the caller is counted in `*epoch`, and `found` is a copy of the route. The checks of
+// readers may have begun after a read was submitted, so they are tested with the route (rule 63).
 static bool enter(struct disk *disk, const struct route_set *set, const struct bio *bio,
                   struct route *found, bool *epoch)
 {
     read_lock(&disk->routes_lock);
     const struct route *route = route_find(set, bio->bi_iter.bi_sector);
-    bool is_entered = route_admits(route, bio);
+    bool is_entered =
+        route_admits(route, bio) && (!READ_ONCE(disk->checks_readers) || is_unlocked_read(bio));
     if (is_entered) {
         *found = *route;
         *epoch = count_in(disk);
@@ -315,8 +317,7 @@ static struct bio *take_front(struct disk *disk, struct bio *bio, sector_t secto
 
 static bool may_take_route(const struct disk *disk, const struct bio *bio)
 {
-    return !(bio->bi_opf & REQ_OTHER_WRITER) &&
-           (!(bio->bi_opf & REQ_FUA) || READ_ONCE(disk->sends_flushes));
+    return !is_of_other_writer(bio) && (!(bio->bi_opf & REQ_FUA) || READ_ONCE(disk->sends_flushes));
 }
 
 static void submit_data(struct disk *disk, struct bio *bio)
@@ -358,7 +359,7 @@ static void submit_without_data(struct disk *disk, struct bio *bio)
     bool epoch;
     bool unmaps = bio_op(bio) == REQ_OP_DISCARD ||
                   (bio_op(bio) == REQ_OP_WRITE_ZEROES && !(bio->bi_opf & REQ_NOUNMAP));
-    if (!unmaps || (bio->bi_opf & (REQ_OTHER_WRITER | REQ_FUA)) ||
+    if (!unmaps || is_of_other_writer(bio) || (bio->bi_opf & REQ_FUA) ||
         !enter(disk, &disk->holes, bio, &hole, &epoch)) {
         request_queue(disk, bio);
         return;
@@ -369,22 +370,11 @@ static void submit_without_data(struct disk *disk, struct bio *bio)
                    epoch);
 }
 
-// A kernel thread, such as that of a loop device, writes for a sender that cannot be seen.
-static void note_sender(const struct disk *disk, struct bio *bio)
-{
-    const struct pid *writer = READ_ONCE(disk->writer);
-    bio->bi_opf &= ~REQ_OTHER_WRITER;
-    if (current->flags & PF_KTHREAD)
-        bio->bi_opf &= ~REQ_IDLE;
-    else if (writer != NULL && writer != task_tgid(current) && is_change(bio) && is_uncached(bio))
-        bio->bi_opf |= REQ_OTHER_WRITER;
-}
-
 void transfer_submit(struct bio *bio)
 {
     struct disk *disk = bio->bi_bdev->bd_disk->private_data;
     if (!(current->flags & PF_WQ_WORKER) || current_work() != &disk->resubmit)
-        note_sender(disk, bio);
+        sender_note(disk, bio);
     if (bio->bi_opf & REQ_PREFLUSH)
         submit_flush(disk, bio);
     else if (bio_has_data(bio))

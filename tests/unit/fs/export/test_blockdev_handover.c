@@ -56,6 +56,7 @@ bool blockdev_queue_survey(struct blockdev_queue *queue, bool *has_writes)
 void blockdev_queue_admit(struct blockdev_queue *queue, enum blockdev_admission admitted)
 {
     static const char *const words[] = {[BLOCKDEV_ADMIT_NONE] = "fail",
+                                        [BLOCKDEV_ADMIT_UNLOCKED_READS] = "unlocked-reads",
                                         [BLOCKDEV_ADMIT_READS] = "reads",
                                         [BLOCKDEV_ADMIT_ALL_READS] = "all-reads"};
     (void)queue;
@@ -212,7 +213,7 @@ static void test_second_qemu_reads_nothing(void **state)
     assert_string_equal(request(false), "close release take ");
     assert_string_equal(step(false), "close take ");
     world.handover.deadline_ms = 0;
-    assert_string_equal(step(false), "close last-take fail ");
+    assert_string_equal(step(false), "close last-take unlocked-reads ");
 }
 
 static void test_refusal_ends_with_its_process(void **state)
@@ -220,8 +221,8 @@ static void test_refusal_ends_with_its_process(void **state)
     (void)state;
     open_by(world.qemu, true);
     world.take_result = -ESTALE;
-    assert_string_equal(request(true), "close release take fail ");
-    assert_string_equal(request(true), "close take fail ");
+    assert_string_equal(request(true), "close release take unlocked-reads ");
+    assert_string_equal(request(true), "close take unlocked-reads ");
     open_by(world.other, true);
     world.take_result = 0;
     assert_string_equal(request(true), "close release take open ");

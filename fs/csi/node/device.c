@@ -34,6 +34,40 @@ bool csi_device_may_exist(const struct csi_claim *claim)
     return access(mark_of(claim), F_OK) == 0;
 }
 
+static const char *path_of(const struct csi_claim *claim, enum csi_mark mark)
+{
+    return csi_text(CSI_RUN_DIRECTORY "/%s.%s", claim->id,
+                    mark == CSI_SHUT_DOWN ? "shut-down" : "unstaged");
+}
+
+static bool set_mark(const char *path, bool is_set, struct text *why)
+{
+    if (is_set)
+        return mknod(path, S_IFREG | 0600, 0) == 0 || errno == EEXIST ||
+               csi_fail_errno(why, "cannot create %s", path);
+    return unlink(path) == 0 || errno == ENOENT || csi_fail_errno(why, "cannot remove %s", path);
+}
+
+bool csi_device_has_mark(const struct csi_claim *claim, enum csi_mark mark)
+{
+    return access(path_of(claim, mark), F_OK) == 0;
+}
+
+bool csi_device_set_mark(const struct csi_claim *claim, enum csi_mark mark, bool is_set,
+                         struct text *why)
+{
+    return set_mark(path_of(claim, mark), is_set, why);
+}
+
+bool csi_device_give_up(const struct csi_claim *claim, uint64_t inode, unsigned duration_ms,
+                        struct text *why)
+{
+    struct json_object *arguments = json_object_new_object();
+    json_add_number(arguments, "inode", inode);
+    json_add_number(arguments, "give_up_ms", duration_ms);
+    return csi_volume_ask(claim->volume, "export-set", arguments, why) != NULL;
+}
+
 static struct json_object *find_row(struct json_object *list, const char *member, const char *link)
 {
     for (unsigned i = 0; i < json_count(list, member); i++) {
@@ -54,7 +88,8 @@ static void read_served(struct json_object *row, struct csi_device *device)
     device->path = json_text(row, "block_device");
     device->number = status.st_rdev;
     device->size_bytes = json_number(row, "size_bytes");
-    if (json_number(row, "waiting_for_space") > 0)
+    device->is_waiting = json_number(row, "waiting_for_space") > 0;
+    if (device->is_waiting)
         device->problem = "writes are waiting for space";
     else if (strcmp(ownership, "refused") == 0 || strcmp(ownership, "waiting") == 0)
         device->problem = "a writer on another host has the disk";
@@ -150,10 +185,8 @@ static bool start_export(const struct csi_claim *claim, struct text *why)
     if (!tool_export_block_is_available(true, &cause))
         return csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION, "this host cannot serve disks: %s",
                         cause.bytes);
-    if (!csi_claim_find_disk(claim, &inode, why))
+    if (!csi_claim_find_disk(claim, &inode, why) || !set_mark(mark_of(claim), true, why))
         return false;
-    if (mknod(mark_of(claim), S_IFREG | 0600, 0) != 0 && errno != EEXIST)
-        return csi_fail_errno(why, "cannot create %s", mark_of(claim));
     if (csi_volume_ask(claim->volume, "export-block", describe_export(claim, inode), &cause) !=
         NULL)
         return true;
@@ -206,7 +239,7 @@ static bool is_in_use(const char *path)
     return (device < 0 && errno == EBUSY) || json_flag(row, "connected");
 }
 
-static bool check_idle(const struct csi_claim *claim, const char *path, struct text *why)
+bool csi_device_check_idle(const struct csi_claim *claim, const char *path, struct text *why)
 {
     for (unsigned look = 0; look < IDLE_LOOKS; look++) {
         if (!is_in_use(path))
@@ -232,12 +265,13 @@ bool csi_device_detach(struct csi_claim *claim, struct text *why)
     struct csi_device device;
     if (!csi_volume_check(claim->volume, why) || !csi_device_find(claim, &device, why) ||
         (device.exists && !device.is_lost && !csi_device_require(claim, &device, why)) ||
-        (device.path != NULL && !check_idle(claim, device.path, why)))
+        (device.path != NULL && !csi_device_check_idle(claim, device.path, why)))
         return false;
     return (device.exists ? end_export(claim, device.inode, link_of(claim), why)
                           : end_ownership(claim, why)) &&
-           (unlink(mark_of(claim)) == 0 || errno == ENOENT ||
-            csi_fail_errno(why, "cannot remove %s", mark_of(claim)));
+           csi_device_set_mark(claim, CSI_SHUT_DOWN, false, why) &&
+           csi_device_set_mark(claim, CSI_UNSTAGED, false, why) &&
+           set_mark(mark_of(claim), false, why);
 }
 
 bool csi_device_has_ext4_errors(const struct csi_device *device)

@@ -74,6 +74,20 @@ bool csi_mounts_remove(const char *path, struct text *why)
     return false;
 }
 
+// Another namespace may have a private copy of the mount, which ends only with its mount point.
+// That is replaced in one step: kubelet does not unstage a block claim whose path is missing.
+bool csi_mounts_remove_everywhere(const char *path, struct text *why)
+{
+    struct stat status;
+    const char *fresh = csi_text("%s~", path);
+    if (!csi_mounts_remove(path, why))
+        return false;
+    if (stat(path, &status) == 0 && (mkdir(fresh, status.st_mode) == 0 || errno == EEXIST) &&
+        rename(fresh, path) != 0)
+        rmdir(fresh);
+    return true;
+}
+
 static bool look_past_dead(const char *path, struct csi_place *place, struct text *why)
 {
     return csi_mounts_look(path, place, why) &&

@@ -35,3 +35,5 @@ bool csi_mounts_bind(int source, enum csi_kind kind, const Mounting *options, bo
                      const char *path, struct text *why);
 // Succeeds if nothing is mounted there.
 bool csi_mounts_remove(const char *path, struct text *why);
+// The same for a directory, also in other mount namespaces.
+bool csi_mounts_remove_everywhere(const char *path, struct text *why);

@@ -5,24 +5,39 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/cli/version.h"
+#include "base/host/child.h"
 #include "fs/csi/node/device.h"
 #include "fs/csi/node/mounts.h"
+#include "fs/csi/node/shutdown.h"
 #include "fs/csi/store/wish.h"
+
+enum { UNMOUNT_LOOK_MS = 1000 };
+
+static int open_locks(void)
+{
+    return mkdir(CSI_RUN_DIRECTORY, 0700) == 0 || errno == EEXIST
+               ? open(CSI_RUN_DIRECTORY "/locks", O_RDWR | O_CREAT | O_CLOEXEC, 0600)
+               : -1;
+}
+
+bool csi_node_try_lock(const char *id)
+{
+    return csi_lock_try(open_locks(), csi_lock_byte(id), F_WRLCK) == 0;
+}
 
 // Orders the calls of this host, also those of two drivers during an upgrade, without the volume.
 static bool begin(struct csi_claim *claim, const char *id, struct text *why)
 {
     if (!csi_claim_parse(claim, CSI_CLAIMS, id, why))
         return false;
-    int locks = mkdir(CSI_RUN_DIRECTORY, 0700) == 0 || errno == EEXIST
-                    ? open(CSI_RUN_DIRECTORY "/locks", O_RDWR | O_CREAT | O_CLOEXEC, 0600)
-                    : -1;
+    int locks = open_locks();
     return locks >= 0 ? csi_lock(locks, id, F_WRLCK, why)
                       : csi_fail_errno(why, "cannot open " CSI_RUN_DIRECTORY "/locks");
 }
@@ -84,6 +99,17 @@ static bool undo_stage(struct csi_claim *claim, struct text *why)
            csi_fail(why, GRPC_STATUS_UNAVAILABLE, "; %s", cause.bytes);
 }
 
+// What a full volume has left. A new mount would wait for the old one, with the claim's lock.
+static bool end_old_mount(const struct csi_claim *claim, const struct csi_device *device,
+                          const StageRequest *request, struct text *why)
+{
+    return (!csi_device_has_mark(claim, CSI_UNSTAGED) ||
+            csi_device_check_idle(claim, device->path, why)) &&
+           csi_shutdown_end(claim, device, request->volume_capability->mount,
+                            request->staging_target_path, why) &&
+           csi_device_set_mark(claim, CSI_UNSTAGED, false, why);
+}
+
 bool csi_node_stage(const struct csi_call *call)
 {
     const StageRequest *request = call->request;
@@ -96,7 +122,8 @@ bool csi_node_stage(const struct csi_call *call)
         return false;
     if (claim.record.kind == CSI_DIRECTORY)
         return true;
-    if (!csi_device_attach(&claim, &device, call->why))
+    if (!csi_device_attach(&claim, &device, call->why) ||
+        !end_old_mount(&claim, &device, request, call->why))
         return false;
     if (csi_kind_is_formatted(claim.record.kind) &&
         !csi_mounts_stage(device.path, claim.record.kind, request->volume_capability->mount, path,
@@ -115,18 +142,26 @@ bool csi_node_stage(const struct csi_call *call)
     return true;
 }
 
-// Another namespace may have a private copy of the mount, which ends only with its mount point.
-// That is replaced in one step: kubelet does not unstage a block claim whose path is missing.
-static bool unmount_everywhere(const char *path, struct text *why)
+// True if the path is free, but the file system's last writes wait for space. Only the process that
+// unmounts it waits with them, so that is a child. After false, the caller finds out the result.
+static bool leaves_waiting_writes(const struct csi_claim *claim, const char *path)
 {
-    struct stat status;
-    const char *fresh = csi_text("%s~", path);
-    if (!csi_mounts_remove(path, why))
+    struct csi_device device;
+    struct csi_place place;
+    CLEANUP_CHILD struct child child;
+    TEXT(ignored, 512);
+    if (child_fork(&child, &(struct child_options){.closes_files = true}) != 0)
         return false;
-    if (stat(path, &status) == 0 && (mkdir(fresh, status.st_mode) == 0 || errno == EEXIST) &&
-        rename(fresh, path) != 0)
-        rmdir(fresh);
-    return true;
+    if (child.pid == 0)
+        _exit(csi_mounts_remove_everywhere(path, &ignored) ? EXIT_SUCCESS : EXIT_FAILURE);
+    while (!child_wait(&child, UNMOUNT_LOOK_MS)) {
+        if (csi_device_find(claim, &device, &ignored) && device.is_waiting &&
+            csi_mounts_look(path, &place, &ignored) && place.state != CSI_PLACE_MOUNTED) {
+            child_detach(&child);
+            return true;
+        }
+    }
+    return false;
 }
 
 bool csi_node_unstage(const struct csi_call *call)
@@ -140,7 +175,13 @@ bool csi_node_unstage(const struct csi_call *call)
         return true;
     // Without the volume, the unmount would hang in the kernel.
     if (!csi_volume_check(claim.volume, call->why) ||
-        !unmount_everywhere(request->staging_target_path, call->why) ||
+        !csi_shutdown_prepare_unmount(&claim, call->why))
+        return false;
+    if (leaves_waiting_writes(&claim, request->staging_target_path)) {
+        csi_log("%s stays on this host until its last writes have found space", claim.path);
+        return csi_device_set_mark(&claim, CSI_UNSTAGED, true, call->why);
+    }
+    if (!csi_mounts_remove_everywhere(request->staging_target_path, call->why) ||
         !csi_device_detach(&claim, call->why))
         return false;
     csi_log("unstaged %s", claim.path);
@@ -173,15 +214,20 @@ static bool check_staged(const struct csi_claim *claim, const struct csi_device 
 }
 
 // Relative to the claim's directory, or absolute. NULL after a failure.
-static const char *find_source(const struct csi_claim *claim, const char *staging, struct text *why)
+static const char *find_source(const struct csi_claim *claim, const PublishRequest *request,
+                               struct text *why)
 {
+    const char *staging = request->staging_target_path;
     struct csi_device device;
     if (claim->record.kind == CSI_DIRECTORY)
         return CSI_DATA;
     if (!cancel_deletion(claim, why) || !csi_device_require(claim, &device, why))
         return NULL;
     if (csi_kind_is_formatted(claim->record.kind))
-        return check_staged(claim, &device, staging, why) ? staging : NULL;
+        return csi_shutdown_end(claim, &device, request->volume_capability->mount, staging, why) &&
+                       check_staged(claim, &device, staging, why)
+                   ? staging
+                   : NULL;
     return csi_device_clear_cache(device.path, why) ? device.path : NULL;
 }
 
@@ -195,7 +241,7 @@ bool csi_node_publish(const struct csi_call *call)
     if (*request->staging_target_path != '/')
         return csi_fail(call->why, GRPC_STATUS_FAILED_PRECONDITION,
                         "the request has no absolute staging path");
-    const char *path = find_source(&claim, request->staging_target_path, call->why);
+    const char *path = find_source(&claim, request, call->why);
     if (path == NULL)
         return false;
     int source = openat(claim.directory, path, O_PATH | O_NOFOLLOW | O_CLOEXEC);

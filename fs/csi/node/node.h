@@ -11,5 +11,7 @@ bool csi_node_publish(const struct csi_call *call);
 bool csi_node_unpublish(const struct csi_call *call);
 bool csi_node_grow(const struct csi_call *call);
 bool csi_node_stats(const struct csi_call *call);
-// No call of CSI: the driver makes it every few seconds.
+// Takes the claim's lock on this host until the process ends. False if a call has it.
+bool csi_node_try_lock(const char *id);
+// No call of CSI: the driver makes it every few seconds, for the claims of full volumes (rule 162).
 bool csi_node_free_stuck(const struct csi_call *call);

@@ -81,7 +81,10 @@ static void examine(Stats *stats, struct csi_claim *claim, const struct csi_plac
 {
     if (!csi_claim_open(claim, F_UNLCK, problem))
         return;
-    if (csi_mounts_is_dead(place))
+    if (csi_device_has_mark(claim, CSI_SHUT_DOWN))
+        text_add(problem, "the pod was killed while the lunfs volume was full; it can start again "
+                          "when there is space");
+    else if (csi_mounts_is_dead(place))
         text_add(problem, "the pod has lost its claim, because this host was fenced or its daemon "
                           "has died; delete the pod");
     else if (claim->record.kind == CSI_DIRECTORY ? add_directory(stats, claim, place, problem)

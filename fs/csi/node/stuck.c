@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Writes that wait for space in a claim that is being deleted (rule 162). Its killed pod cannot end
-// and it cannot be unmounted, so it would fill the volume for good. This looks at claims and at
-// processes only while writes wait.
+// Writes that wait for space on behalf of a killed pod or a deleted claim (rule 162). The pod
+// cannot end and the claim cannot be unmounted, so it would fill the volume for good. This looks at
+// claims and at processes only while writes wait.
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -13,34 +13,44 @@
 #include <sys/sysmacros.h>
 
 #include "base/cleanup.h"
+#include "base/host/child.h"
+#include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "fs/csi/node/device.h"
+#include "fs/csi/node/mounts.h"
 #include "fs/csi/node/node.h"
+#include "fs/csi/node/shutdown.h"
 
-enum life { LIFE_NONE, LIFE_RUNS, LIFE_KILLED };
+enum { PUBLISH_WAIT_MS = 1000 };
+
+enum life { LIFE_NONE, LIFE_RUNS, LIFE_STUCK };
 
 struct users {
     dev_t device;
-    struct paths on_host; // its mount points
-    bool has_running;     // a process that has it open or mounted
+    struct paths on_host;        // its mount points
+    bool has_running, has_stuck; // of the processes that have it open or mounted
 };
 
 // A fatal signal shows as a SIGKILL of each thread. Once that is taken, only the process has it.
+// A killed thread that does not wait is about to end.
 static enum life read_life(const char *thread)
 {
     char line[256];
     unsigned long long pending = 0;
-    bool is_over = false;
+    bool is_over = false, is_waiting = false;
     FILE *status = fopen(csi_text("%s/status", thread), "re");
     if (status == NULL)
         return LIFE_NONE;
     while (fgets(line, sizeof(line), status) != NULL) {
         is_over |= strncmp(line, "State:\tZ", 8) == 0 || strncmp(line, "State:\tX", 8) == 0;
+        is_waiting |= strncmp(line, "State:\tD", 8) == 0;
         if (strncmp(line, "SigPnd:", 7) == 0 || strncmp(line, "ShdPnd:", 7) == 0)
             pending |= strtoull(line + 7, NULL, 16);
     }
     fclose(status);
-    return is_over ? LIFE_NONE : (pending >> (SIGKILL - 1) & 1) != 0 ? LIFE_KILLED : LIFE_RUNS;
+    if ((pending >> (SIGKILL - 1) & 1) != 0)
+        return is_waiting ? LIFE_STUCK : LIFE_NONE;
+    return is_over ? LIFE_NONE : LIFE_RUNS;
 }
 
 // The device itself, or a file on it. No other file system is asked.
@@ -126,7 +136,8 @@ static void note_process(struct users *users, const char *process)
         const char *thread = csi_text("/proc/%s/task/%s", process, each->d_name);
         enum life life = *each->d_name != '.' ? read_life(thread) : LIFE_NONE;
         if (life != LIFE_NONE) {
-            users->has_running |= life == LIFE_RUNS && is_user(thread, users);
+            *(life == LIFE_RUNS ? &users->has_running : &users->has_stuck) |=
+                is_user(thread, users);
             break;
         }
     }
@@ -147,31 +158,91 @@ static bool find_users(struct users *users, struct text *why)
     return count >= 0 || csi_fail_errno(why, "cannot list the processes");
 }
 
-static bool look_at_export(const struct csi_volume *volume, struct json_object *row,
-                           struct text *why)
+// A call may have staged it again before the lock was taken.
+static bool finish_unstage(struct csi_claim *claim, struct text *why)
+{
+    if (!csi_device_has_mark(claim, CSI_UNSTAGED) || !csi_node_try_lock(claim->id) ||
+        !csi_device_has_mark(claim, CSI_UNSTAGED))
+        return true;
+    if (!csi_device_detach(claim, why))
+        return false;
+    csi_log("unstaged %s", claim->path);
+    return true;
+}
+
+static bool look_at_export(struct json_object *row, struct text *why)
 {
     const char *link = json_text(row, "block"), *prefix = CSI_RUN_DIRECTORY "/";
     struct stat status;
-    if (json_number(row, "waiting_for_space") == 0 || strncmp(link, prefix, strlen(prefix)) != 0)
+    if (strncmp(link, prefix, strlen(prefix)) != 0)
         return true;
     const char *id = link + strlen(prefix);
     struct csi_claim claim;
-    if (!csi_claim_parse(&claim, CSI_CLAIMS, id, why) || !csi_claim_open(&claim, F_UNLCK, why))
+    if (!csi_claim_parse(&claim, CSI_CLAIMS, id, why))
         return false;
-    if (!csi_claim_is_deleting(&claim))
-        return true;
+    if (json_number(row, "waiting_for_space") == 0)
+        return finish_unstage(&claim, why);
+    if (!csi_claim_open(&claim, F_UNLCK, why))
+        return false;
     if (stat(link, &status) != 0)
         return csi_fail_errno(why, "cannot examine %s", link);
     struct users users = {.device = status.st_rdev};
     if (!find_users(&users, why))
         return false;
-    if (users.has_running || !csi_claim_is_deleting(&claim)) // the search has taken time
+    if (users.has_running)
         return true;
-    struct json_object *arguments = json_object_new_object();
-    json_add_number(arguments, "inode", json_number(row, "inode"));
-    json_add_number(arguments, "give_up_ms", CSI_GIVE_UP_S * 1000);
-    csi_log("%s is being deleted, so its writes that wait for space fail", id);
-    return csi_volume_ask(volume, "export-set", arguments, why) != NULL;
+    // The lock keeps a new pod from getting the file system meanwhile.
+    if (users.has_stuck && csi_node_try_lock(id)) {
+        csi_log("the pod of %s was killed, so its writes that wait for space fail", id);
+        if (csi_kind_is_formatted(claim.record.kind) &&
+            !csi_shutdown_begin(&claim, users.device, why) && !csi_claim_is_deleting(&claim))
+            return false;
+    } else if (csi_claim_is_deleting(&claim)) {
+        csi_log("%s is being deleted, so its writes that wait for space fail", id);
+    } else {
+        return true;
+    }
+    return csi_device_give_up(&claim, json_number(row, "inode"), CSI_GIVE_UP_S * 1000, why);
+}
+
+// --- containers that are to start again ----------------------------------------------------------
+
+// kubelet may have unpublished it since the mounts were listed.
+static void publish_again(const struct csi_call *call, const PublishRequest *request)
+{
+    struct csi_claim claim;
+    struct csi_place place;
+    uint64_t free_bytes;
+    TEXT(why, 768);
+    if (csi_node_try_lock(request->volume_id) &&
+        csi_mounts_look(request->target_path, &place, &why) && place.state == CSI_PLACE_MOUNTED &&
+        csi_claim_parse(&claim, CSI_CLAIMS, request->volume_id, &why) &&
+        csi_claim_open(&claim, F_UNLCK, &why) && !csi_claim_is_deleting(&claim) &&
+        csi_volume_free_bytes(claim.volume, &free_bytes, &why) && free_bytes > 0 &&
+        csi_node_publish(&(struct csi_call){call->driver, request, NULL, &why}))
+        csi_log("mounted %s again at %s", claim.path, request->target_path);
+    if (why.length > 0)
+        csi_log("cannot mount %s again: %s", request->volume_id, why.bytes);
+}
+
+// Each in a process of its own: it waits if the volume fills up again, and the looks must go on.
+static void replace_placeholders(const struct csi_call *call)
+{
+    MOUNT_TABLE(mounts);
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
+    for (const struct mount_entry *each; (each = mount_table_next(&mounts)) != NULL;) {
+        const PublishRequest *request = csi_shutdown_find_request(each);
+        CLEANUP_CHILD struct child child = {.pid = 0};
+        if (request == NULL ||
+            child_fork(&child, &(struct child_options){.closes_files = true}) != 0)
+            continue;
+        if (child.pid == 0) {
+            publish_again(call, request);
+            _exit(EXIT_SUCCESS);
+        }
+        child_wait(&child, PUBLISH_WAIT_MS);
+        child_detach(&child);
+    }
 }
 
 static bool has_staged_disk(void)
@@ -183,15 +254,17 @@ static bool has_staged_disk(void)
 bool csi_node_free_stuck(const struct csi_call *call)
 {
     struct csi_volume *volumes;
-    size_t count = has_staged_disk() ? csi_volume_list(&volumes) : 0;
-    (void)call;
+    if (!has_staged_disk())
+        return true;
+    replace_placeholders(call);
+    size_t count = csi_volume_list(&volumes);
     for (size_t i = 0; i < count; i++) {
         TEXT(why, 768);
         if (!csi_volume_check(&volumes[i], &why)) // its writes wait for more than space
             continue;
         struct json_object *list = csi_volume_ask(&volumes[i], "export-list", NULL, &why);
         for (unsigned k = 0; k < json_count(list, "exports"); k++)
-            look_at_export(&volumes[i], json_element(list, "exports", k), &why);
+            look_at_export(json_element(list, "exports", k), &why);
         if (why.length > 0)
             csi_log("cannot look after the writes that wait for space: %s", why.bytes);
     }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes that wait for space on behalf of a killed pod or a deleted claim (rule 162). The pod
 // cannot end and the claim cannot be unmounted, so it would fill the volume for good. This looks at
-// claims and at processes only while writes wait.
+// claims and at processes only while writes wait. Later it finishes what had to wait for space.
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -54,7 +54,7 @@ struct direct_queue {
 };
 
 #define QUEUE_OF(pointer, member)                                                                  \
-    ((struct direct_queue *)(void *)((char *)(pointer) - offsetof(struct direct_queue, member)))
+    ((struct direct_queue *)(void *)((char *)(pointer)-offsetof(struct direct_queue, member)))
 
 // --- routes --------------------------------------------------------------------------------------
 

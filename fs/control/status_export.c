@@ -38,6 +38,7 @@ static void add_export(struct json_object *row, const struct export_status *stat
         json_add_number(row, "direct_flushes", status->direct_flushes);
     }
     json_add_number(row, "waiting_for_space", status->waiting_count);
+    json_add_flag(row, "can_give_up", true);
     json_add_number(row, "waiting_since", status->waiting_since_s);
     json_add_flag(row, "io_controlled", status->is_controlled);
     json_add_flag(row, "throttled", status->is_throttled);

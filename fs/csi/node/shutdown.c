@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/param.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -123,13 +124,25 @@ bool csi_shutdown_prepare_unmount(const struct csi_claim *claim, struct text *wh
             (device.path == NULL || csi_device_give_up(claim, device.inode, UNMOUNT_MS, why)));
 }
 
-// Replaying the journal needs space, and its writes must wait again.
+// No journal is larger than this margin. A replay that waits for space keeps the claim's locks, and
+// its writes must not fail: e2fsck would then empty the journal all the same.
+bool csi_shutdown_check_space(const struct csi_claim *claim, struct text *why)
+{
+    const uint64_t needed_bytes = MIN(claim->record.size_bytes / 4, UINT64_C(2) << 30);
+    uint64_t free_bytes;
+    return csi_volume_free_bytes(claim->volume, &free_bytes, why) &&
+           (free_bytes >= needed_bytes ||
+            csi_fail(why, GRPC_STATUS_RESOURCE_EXHAUSTED,
+                     "the lunfs volume %s is full: replaying the journal needs %llu MiB",
+                     claim->volume->mount, (unsigned long long)(needed_bytes >> 20)));
+}
+
 bool csi_shutdown_end(const struct csi_claim *claim, const struct csi_device *device,
                       const Mounting *options, const char *staging, struct text *why)
 {
     if (!csi_device_has_mark(claim, CSI_SHUT_DOWN))
         return true;
-    if (!csi_volume_check_space(claim->volume, why) || !csi_shutdown_prepare_unmount(claim, why) ||
+    if (!csi_shutdown_check_space(claim, why) || !csi_shutdown_prepare_unmount(claim, why) ||
         !csi_mounts_remove_everywhere(staging, why) ||
         !csi_device_check_idle(claim, device->path, why) ||
         !csi_device_give_up(claim, device->inode, 1, why))

@@ -21,7 +21,7 @@
 #include "fs/csi/node/node.h"
 #include "fs/csi/node/shutdown.h"
 
-enum { PUBLISH_WAIT_MS = 1000 };
+enum { PUBLISH_WAIT_MS = 1000, ANCESTORS_MAX = 1000 };
 
 enum life { LIFE_NONE, LIFE_RUNS, LIFE_STUCK };
 
@@ -51,6 +51,41 @@ static enum life read_life(const char *thread)
     if ((pending >> (SIGKILL - 1) & 1) != 0)
         return is_waiting ? LIFE_STUCK : LIFE_NONE;
     return is_over ? LIFE_NONE : LIFE_RUNS;
+}
+
+struct ending {
+    long parent;
+    bool is_exiting;
+    long status; // as from waitpid
+};
+
+// Fields 4, 9 and 52 of the line. The second is the command's name, which may contain anything.
+static bool read_ending(long process, struct ending *ending)
+{
+    enum { PF_EXITING = 4 };
+    char line[2048] = "";
+    long fields[53] = {};
+    CLEANUP_CLOSE int file = open(csi_text("/proc/%ld/stat", process), O_RDONLY | O_CLOEXEC);
+    char *rest = file >= 0 && read(file, line, sizeof(line) - 1) > 0 ? strrchr(line, ')') : NULL;
+    size_t number = 2;
+    for (; rest != NULL && number <= 52; number++)
+        fields[number] = strtol(strsep(&rest, " "), NULL, 10);
+    *ending = (struct ending){fields[4], (fields[9] & PF_EXITING) != 0, fields[52]};
+    return number > 52;
+}
+
+// exit(0) sends SIGKILL to the other threads, and that of a container's first process to all the
+// rest. Kubernetes would not repeat such a pod's work.
+static bool has_failed(long process)
+{
+    struct ending ending;
+    if (!read_ending(process, &ending) || ending.status == 0)
+        return false;
+    for (unsigned level = 0; level < ANCESTORS_MAX && ending.parent > 1; level++) {
+        if (!read_ending(ending.parent, &ending) || (ending.is_exiting && ending.status == 0))
+            return false;
+    }
+    return true;
 }
 
 // The device itself, or a file on it. No other file system is asked.
@@ -135,6 +170,8 @@ static void note_process(struct users *users, const char *process)
     for (const struct dirent *each; threads != NULL && (each = readdir(threads)) != NULL;) {
         const char *thread = csi_text("/proc/%s/task/%s", process, each->d_name);
         enum life life = *each->d_name != '.' ? read_life(thread) : LIFE_NONE;
+        if (life == LIFE_STUCK && !has_failed(strtol(process, NULL, 10)))
+            break;
         if (life != LIFE_NONE) {
             *(life == LIFE_RUNS ? &users->has_running : &users->has_stuck) |=
                 is_user(thread, users);
@@ -182,6 +219,8 @@ static bool look_at_export(struct json_object *row, struct text *why)
         return false;
     if (json_number(row, "waiting_for_space") == 0)
         return finish_unstage(&claim, why);
+    if (!json_flag(row, "can_give_up")) // a daemon of 0.4.0
+        return true;
     if (!csi_claim_open(&claim, F_UNLCK, why))
         return false;
     if (stat(link, &status) != 0)
@@ -212,13 +251,13 @@ static void publish_again(const struct csi_call *call, const PublishRequest *req
 {
     struct csi_claim claim;
     struct csi_place place;
-    uint64_t free_bytes;
+    TEXT(still_full, 1); // the claim's condition says so
     TEXT(why, 768);
     if (csi_node_try_lock(request->volume_id) &&
         csi_mounts_look(request->target_path, &place, &why) && place.state == CSI_PLACE_MOUNTED &&
         csi_claim_parse(&claim, CSI_CLAIMS, request->volume_id, &why) &&
         csi_claim_open(&claim, F_UNLCK, &why) && !csi_claim_is_deleting(&claim) &&
-        csi_volume_free_bytes(claim.volume, &free_bytes, &why) && free_bytes > 0 &&
+        csi_shutdown_check_space(&claim, &still_full) &&
         csi_node_publish(&(struct csi_call){call->driver, request, NULL, &why}))
         csi_log("mounted %s again at %s", claim.path, request->target_path);
     if (why.length > 0)

@@ -24,6 +24,7 @@ struct source {
     const char *directory; // absolute
     const char *disk;      // its name in there
     struct csi_record record;
+    bool is_ambiguous; // another has its name
 };
 
 struct import {
@@ -83,7 +84,8 @@ static bool add_image(struct import *import, const char *path, struct text *why)
     const char *slash = strrchr(path, '/');
     struct source source = {csi_text("%.*s", (int)(slash - path), path),
                             slash + 1,
-                            {import->kind, .namespace = "", .name = ""}};
+                            {import->kind, .namespace = "", .name = ""},
+                            false};
     if (import->name == NULL || import->kind == CSI_KIND_COUNT || import->only_namespace != NULL)
         return csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT,
                         "an image needs --name and --kind, and takes no --only");
@@ -110,18 +112,19 @@ static bool is_chosen(const struct import *import, const struct csi_record *reco
             (import->only_name == NULL || strcmp(import->only_name, record->name) == 0));
 }
 
-// A volume that Kubernetes has retained still has the name that its successor has now.
-static void add_newest(struct import *import, struct source source)
+// A retained volume has the name of its successor, and an unused import that of the claim in use.
+// Only Kubernetes knows which of them is bound.
+static void add_unless_ambiguous(struct import *import, struct source source)
 {
     for (struct source *other = import->sources; other < import->sources + import->count; other++) {
         if (*source.record.name == '\0' || strcmp(other->record.name, source.record.name) != 0 ||
             strcmp(other->record.namespace, source.record.namespace) != 0)
             continue;
-        bool is_newer = source.record.created_ns > other->record.created_ns;
-        csi_log("skipping %s, because a newer claim is called %s/%s too",
-                is_newer ? other->directory : source.directory, source.record.namespace,
-                source.record.name);
-        *other = is_newer ? source : *other;
+        TEXT(why, TOOL_TREE_WHY_BYTES);
+        text_add(&why, "%s and %s are both called %s/%s; import the right one by its directory",
+                 other->directory, source.directory, source.record.namespace, source.record.name);
+        report(import, &why);
+        other->is_ambiguous = true;
         return;
     }
     add_source(import, source);
@@ -135,7 +138,7 @@ static void add_copy(struct import *import, const char *path)
     bool is_read = directory >= 0 && csi_record_read(directory, &source.record);
     if (is_read && source.record.size_bytes <= CSI_BYTES_MAX) {
         if (is_chosen(import, &source.record))
-            add_newest(import, source);
+            add_unless_ambiguous(import, source);
         return;
     }
     text_add(&why, "cannot read %s/" CSI_RECORD ": %s", path,
@@ -309,8 +312,10 @@ static int run_import(const struct cli_call *call)
         report(&import, &why);
         return EXIT_FAILURE;
     }
-    for (size_t i = 0; i < import.count; i++)
-        import_in_child(&import, &import.sources[i]);
+    for (size_t i = 0; i < import.count; i++) {
+        if (!import.sources[i].is_ambiguous)
+            import_in_child(&import, &import.sources[i]);
+    }
     return import.has_failed ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 

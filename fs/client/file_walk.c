@@ -151,7 +151,7 @@ static void take_entry(struct walking *walking, const struct walked_directory *d
 
 static int list(struct walking *walking, struct walked_directory *directory, DIR *listing)
 {
-    const struct file_walk *walk = walking->walk;
+    struct file_walk *walk = walking->walk;
     const struct dirent *entry;
     struct stat status;
     if (fstat(directory->fd, &status) != 0)
@@ -159,7 +159,7 @@ static int list(struct walking *walking, struct walked_directory *directory, DIR
     if (directory->parent == NULL)
         walking->device = status.st_dev;
     if ((status.st_dev != walking->device && !walk->crosses_mounts) ||
-        (walk->enters != NULL && !walk->enters(directory)))
+        (walk->enters != NULL && !walk->enters(walk, directory)))
         return 0;
     while ((errno = 0, !walking->has_ended) && (entry = readdir(listing)) != NULL)
         take_entry(walking, directory, entry);

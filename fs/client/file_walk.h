@@ -32,7 +32,7 @@ struct file_walk {
     bool crosses_mounts;
     uint64_t deadline_ms; // of CLOCK_MONOTONIC; 0: none
     // Whether to list a directory, also the top one. NULL: all.
-    bool (*enters)(struct walked_directory *directory);
+    bool (*enters)(struct file_walk *walk, struct walked_directory *directory);
     // False ends the walk.
     bool (*visit)(struct file_walk *walk, const struct walked_directory *directory,
                   const struct walked_file *files, size_t count);

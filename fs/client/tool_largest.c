@@ -15,11 +15,12 @@
 #include "fs/client/file_walk.h"
 #include "fs/protocol/clone_request.h"
 #include "fs/protocol/copying/left_out.h"
+#include "fs/protocol/csi_folder.h"
 
 enum kind { KIND_VM, KIND_SNAPSHOT, KIND_TRASH, KIND_FOLDER, KIND_FILE, KIND_NONE };
 static const char *const kinds[] = {"vm", "snapshot", "trash", "folder", "file"};
 
-enum { LARGE_BYTES = 1 << 20, FOLDER_DEPTH_MAX = 4 };
+enum { LARGE_BYTES = 1 << 20, FOLDER_DEPTH_MAX = 4, CLAIM_DEPTH_MAX = 64 };
 
 struct search {
     struct file_walk walk; // first
@@ -29,6 +30,7 @@ struct search {
 
 struct sum {
     uint64_t bytes, exclusive_bytes;
+    bool is_partial;
 };
 
 // --- the walk ------------------------------------------------------------------------------------
@@ -41,13 +43,6 @@ static void report(struct file_walk *walk, const char *path, int error)
                  error == -EAGAIN ? "a host cannot reach the LUN" : path_beneath_error_text(error));
 }
 
-static bool mark_vm(struct walked_directory *directory)
-{
-    directory->is_marked =
-        faccessat(directory->fd, LEFT_OUT_VM_RECORD, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
-    return true;
-}
-
 static bool is_called(const struct walked_directory *directory, const char *name)
 {
     return directory != NULL && strcmp(directory->name, name) == 0;
@@ -58,11 +53,18 @@ static bool is_trash(const struct walked_directory *directory)
     return is_called(directory, "trash") && is_called(directory->parent, ".lunvm");
 }
 
-// What is inside a snapshot or the trash cannot be deleted by itself.
+// CSI_FOLDER/FOLDER/KEY: a claim of Kubernetes, or its snapshot.
+static bool is_claim(const struct walked_directory *directory)
+{
+    return directory->parent != NULL && is_called(directory->parent->parent, CSI_FOLDER);
+}
+
+// What is inside a snapshot, a claim or the trash cannot be deleted by itself.
 static bool is_sealed(const struct walked_directory *directory)
 {
     for (; directory != NULL; directory = directory->parent) {
-        if (is_trash(directory) || is_called(directory->parent, ".snapshots"))
+        if (is_trash(directory) || is_claim(directory) ||
+            is_called(directory->parent, ".snapshots"))
             return true;
     }
     return false;
@@ -74,7 +76,7 @@ static enum kind kind_of(const struct walked_directory *directory)
         is_called(directory, ".snapshots") || is_called(directory, ".lunvm"))
         return KIND_NONE;
     if (is_sealed(directory))
-        return is_trash(directory) ? KIND_TRASH : KIND_SNAPSHOT;
+        return is_trash(directory) ? KIND_TRASH : is_claim(directory) ? KIND_FOLDER : KIND_SNAPSHOT;
     if (directory->is_marked)
         return KIND_VM;
     return directory->depth <= FOLDER_DEPTH_MAX ? KIND_FOLDER : KIND_NONE;
@@ -84,7 +86,7 @@ static void add(struct search *search, enum kind kind, const struct walked_direc
                 const char *name, struct sum sum)
 {
     TEXT(path, PATH_MAX);
-    if (kind == KIND_NONE || sum.bytes == 0)
+    if (kind == KIND_NONE || (sum.bytes == 0 && !sum.is_partial))
         return;
     file_walk_add_path(&path, directory, name);
     struct json_object *row = json_object_object_get(search->by_path, path.bytes);
@@ -96,6 +98,35 @@ static void add(struct search *search, enum kind kind, const struct walked_direc
     json_add_number(row, "bytes", json_number(row, "bytes") + sum.bytes);
     json_add_number(row, "exclusive_bytes",
                     json_number(row, "exclusive_bytes") + sum.exclusive_bytes);
+    json_add_flag(row, "partial", json_flag(row, "partial") || sum.is_partial);
+}
+
+static void add_to_all_above(struct search *search, const struct walked_directory *directory,
+                             struct sum sum)
+{
+    for (; directory != NULL; directory = directory->parent)
+        add(search, kind_of(directory), directory, NULL, sum);
+}
+
+static bool is_deep_in_claim(const struct walked_directory *directory)
+{
+    for (const struct walked_directory *at = directory; at != NULL; at = at->parent) {
+        if (is_claim(at))
+            return directory->depth - at->depth > CLAIM_DEPTH_MAX;
+    }
+    return false;
+}
+
+// A pod can nest directories without limit, and must not make the search fail.
+static bool enters(struct file_walk *walk, struct walked_directory *directory)
+{
+    if (is_deep_in_claim(directory)) {
+        add_to_all_above((struct search *)walk, directory, (struct sum){.is_partial = true});
+        return false;
+    }
+    directory->is_marked =
+        faccessat(directory->fd, LEFT_OUT_VM_RECORD, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+    return true;
 }
 
 // Deleting one of a file's names frees nothing.
@@ -121,15 +152,14 @@ static bool add_files(struct file_walk *walk, const struct walked_directory *dir
     struct search *search = (struct search *)walk;
     struct sum all = {};
     for (size_t i = 0; i < count; i++) {
-        const struct sum one = {files[i].allocated_bytes,
-                                read_exclusive(search, directory, &files[i])};
+        const struct sum one = {.bytes = files[i].allocated_bytes,
+                                .exclusive_bytes = read_exclusive(search, directory, &files[i])};
         if (one.bytes >= LARGE_BYTES && !is_sealed(directory))
             add(search, KIND_FILE, directory, files[i].name, one);
         all.bytes += one.bytes / MAX(files[i].link_count, 1);
         all.exclusive_bytes += one.exclusive_bytes;
     }
-    for (const struct walked_directory *at = directory; at != NULL; at = at->parent)
-        add(search, kind_of(at), at, NULL, all);
+    add_to_all_above(search, directory, all);
     return search->why->length == 0;
 }
 
@@ -170,7 +200,7 @@ struct json_object *tool_largest_find(const char *top, size_t count, struct text
 {
     CLEANUP_JSON struct json_object *by_path = json_object_new_object();
     struct search search = {
-        .walk = {.reads_sizes = true, .enters = mark_vm, .visit = add_files, .report = report},
+        .walk = {.reads_sizes = true, .enters = enters, .visit = add_files, .report = report},
         .by_path = by_path,
         .why = why};
     file_walk_run(&search.walk, top);

@@ -84,7 +84,7 @@ static bool is_trash(const struct walked_directory *directory)
            strcmp(directory->parent->name, ".lunvm") == 0;
 }
 
-static bool enters(struct walked_directory *directory)
+static bool enters(struct file_walk *, struct walked_directory *directory)
 {
     if (is_of_pod(directory) || is_trash(directory))
         return false;

@@ -102,7 +102,7 @@ static bool examine_files(struct file_walk *walk, const struct walked_directory 
 }
 
 // Snapshots and the trash are not written. The files of pods are no disks.
-static bool enters(struct walked_directory *directory)
+static bool enters(struct file_walk *, struct walked_directory *directory)
 {
     const char *name = directory->name;
     return strcmp(name, ".snapshots") != 0 &&

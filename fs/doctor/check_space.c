@@ -234,7 +234,7 @@ static bool judge_disks(struct file_walk *walk, const struct walked_directory *d
     return true;
 }
 
-static bool is_outside_snapshots(struct walked_directory *directory)
+static bool is_outside_snapshots(struct file_walk *, struct walked_directory *directory)
 {
     return strcmp(directory->name, ".snapshots") != 0;
 }

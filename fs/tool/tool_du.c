@@ -152,6 +152,7 @@ static void print_largest(struct json_object *rows)
         struct json_object *row = json_object_array_get_idx(rows, i);
         TEXT(size, 32);
         TEXT(exclusive, 32);
+        text_add(&size, "%s", json_flag(row, "partial") ? ">" : "");
         text_add_size(&size, json_number(row, "bytes"));
         text_add_size(&exclusive, json_number(row, "exclusive_bytes"));
         escape_printf("%-8s  %10s  %10s  %s\n", json_text(row, "kind"), size.bytes, exclusive.bytes,

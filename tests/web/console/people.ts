@@ -25,9 +25,9 @@ await browserCase("an administrator adds a user, and gives and revokes permissio
     await user.click("Add", user.dialog);
     await user.see("invalid folder", user.dialog);
     assert.equal(await userOf("erin"), undefined);
-    await user.fill({ Folder: "Team" });
+    await user.fill({ Folder: "taem" });
     await user.see("No VM has the folder", user.dialog);
-    await user.submit("Add");
+    await user.submit("Add", { Folder: "Team" });
     await user.choose("Add permission", "Actions for erin");
     await user.fill({ Folder: "team" });
     await user.see("replaces the higher permission", user.dialog);

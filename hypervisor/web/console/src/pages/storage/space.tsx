@@ -28,7 +28,12 @@ function linkOf(mount: string, { kind, path: file }: LargestEntry): string {
 function Tables({ mount, rows }: { mount: string; rows: LargestEntry[] }) {
     const columns: Column<LargestEntry>[] = [
         { title: "Path", cell: (row) => <a href={linkOf(mount, row)}>{row.path.slice(mount.length + 1)}</a> },
-        { title: "Allocated", class: "number", width: "120px", cell: ({ bytes }) => size(bytes) },
+        {
+            title: "Allocated",
+            class: "number",
+            width: "120px",
+            cell: ({ bytes, partial }) => (partial ? "> " : "") + size(bytes),
+        },
         { title: "Deleting frees at least", class: "number", width: "180px", cell: (row) => size(row.exclusive_bytes) },
     ];
     return Object.entries(TITLES).map(([kind, title]) => (

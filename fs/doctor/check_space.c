@@ -82,12 +82,18 @@ static bool count_files(struct file_walk *walk, const struct walked_directory *,
     return counting->count <= UNASKED_FILES_MAX;
 }
 
+static bool count_directory(struct file_walk *walk, struct walked_directory *)
+{
+    return count_files(walk, NULL, NULL, 1);
+}
+
 // The check itself meets any error again, and reports it.
 bool check_allows_walk(const struct volume_facts *volume, const char *name)
 {
     struct json_object *space = volume_facts_answer(volume, "df");
-    struct counting counting = {
-        .walk = {.deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + SEARCH_MS, .visit = count_files}};
+    struct counting counting = {.walk = {.deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + SEARCH_MS,
+                                         .enters = count_directory,
+                                         .visit = count_files}};
     if (geteuid() != 0 || !can_walk(volume) || json_number(space, "size_bytes") == 0 ||
         percent_used(space) >= PERCENT_TIGHT)
         return true;

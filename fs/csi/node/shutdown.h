@@ -23,7 +23,7 @@ bool csi_shutdown_prepare_unmount(const struct csi_claim *claim, struct text *wh
 bool csi_shutdown_end(const struct csi_claim *claim, const struct csi_device *device,
                       const Mounting *options, const char *staging, struct text *why);
 
-// Whether the volume has room to mount it anew.
+// Whether the volume has the free space to mount it again.
 bool csi_shutdown_check_space(const struct csi_claim *claim, struct text *why);
 
 // The request that replaces this mount, if it is a placeholder; otherwise NULL.

@@ -81,7 +81,8 @@ static void test_set_takes_all_limits(void **state)
         assert_true(request.is_given[i]);
         assert_int_equal(request.limits[i], wanted[i]);
     }
-    assert_true(parse("set /vm --user alice --soft 1", &request, why));
+    assert_false(parse("set /vm --user alice --soft 50", &request, why));
+    assert_true(parse("set /vm --user alice --soft 4K", &request, why));
     assert_true(request.is_given[TOOL_QUOTA_SOFT] && !request.is_given[TOOL_QUOTA_HARD]);
     assert_true(
         parse("set /vm --user=7 --hard=1.5tb --grace 2w --inodes-grace 1h30m", &request, why));

@@ -193,9 +193,16 @@ static bool open_source(const struct source *source, struct csi_claim *origin,
            csi_fail_errno(why, "cannot examine %s/%s", source->directory, content);
 }
 
-static bool accept_existing(const struct csi_claim *claim, enum csi_kind kind, struct text *why)
+// A second volume for the name would stay unbound, and go to the next claim that is called so.
+static bool accept_existing(const struct csi_claim *claim, const struct csi_record *wanted,
+                            struct text *why)
 {
-    if (claim->record.kind != kind)
+    if (strcmp(claim->record.source, wanted->source) != 0)
+        return csi_fail(why, GRPC_STATUS_ALREADY_EXISTS,
+                        "it has been imported from another source; delete that claim, or use "
+                        "--name. If Kubernetes has no volume %s, remove .lunfs-csi/%s",
+                        claim->key, claim->path);
+    if (claim->record.kind != wanted->kind)
         return csi_fail(why, GRPC_STATUS_ALREADY_EXISTS,
                         "it has been imported as %s, of the kind %s", claim->path,
                         csi_kind_name(claim->record.kind));
@@ -212,9 +219,7 @@ static bool import_one(struct import *import, const struct source *source, struc
                                       .path = source->directory,
                                       .disk = source->disk,
                                       .record = source->record};
-    struct csi_record record = {source->record.kind,
-                                source->record.size_bytes,
-                                .source = CSI_IMPORTED,
+    struct csi_record record = {source->record.kind, source->record.size_bytes,
                                 .namespace = import->namespace ?: source->record.namespace,
                                 .name = import->name ?: source->record.name,
                                 .overcommit_percent = source->record.overcommit_percent};
@@ -228,11 +233,12 @@ static bool import_one(struct import *import, const struct source *source, struc
     text_add(why, "cannot import %s: ", label);
     if (!open_source(source, &origin, &id, why))
         return false;
-    persistent_id_derive(id.text, label, unique);
+    record.source = csi_text(CSI_IMPORTED "%s", id.text);
+    persistent_id_derive(volume->name, label, unique);
     csi_claim_init(&claim, volume, CSI_CLAIMS, csi_text("import-%s", unique));
     claim.record = record;
     if (!csi_claim_read(&claim, F_WRLCK, why) ||
-        !(claim.directory >= 0 ? accept_existing(&claim, record.kind, why)
+        !(claim.directory >= 0 ? accept_existing(&claim, &record, why)
                                : csi_work_create(&claim, &origin, why)))
         return false;
     csi_manifest_print(&claim, cli_value(import->call, "class"));

@@ -18,6 +18,8 @@
 #include "fs/replicate/states.h"
 #include "fs/replicate/tree_stream.h"
 
+enum { SMALL_FILE_BYTES = 4096 };
+
 struct source {
     const struct tool_directory *parent;
     const char *name;
@@ -177,6 +179,18 @@ static int open_base(const struct tree_sender *sender, int directory, const char
     return -1;
 }
 
+// Bytes in an inode are never shared, so only reading tells. Each file that is sent costs the
+// receiver a sync. If a read fails, sending the file reports that.
+static bool is_small_and_same(const struct source *source, int base)
+{
+    struct stat before;
+    uint8_t *old = source->buffer + SMALL_FILE_BYTES;
+    return base >= 0 && source->size <= SMALL_FILE_BYTES && fstat(base, &before) == 0 &&
+           (uint64_t)before.st_size == source->size && contents_read(base, old, source->size, 0) &&
+           contents_read(source->fd, source->buffer, source->size, 0) &&
+           memcmp(old, source->buffer, source->size) == 0;
+}
+
 static bool send_file(struct tree_sender *sender, const struct tool_directory *parent,
                       const char *name, const struct stat *status, int base_directory)
 {
@@ -196,6 +210,8 @@ static bool send_file(struct tree_sender *sender, const struct tool_directory *p
     uint64_t offset = sender->entry < sender->resume.entry    ? source.size
                       : sender->entry == sender->resume.entry ? sender->resume.offset
                                                               : 0;
+    if (!sender->compares && offset < source.size && is_small_and_same(&source, base))
+        offset = source.size;
     return (offset >= source.size || sender->compares ||
             find_changes(sender, &source, base, entry, &changes)) &&
            wire_send_json(sender->wire, WIRE_ENTRY, json_object_get(entry)) &&

@@ -6,7 +6,7 @@
 #include "fs/csi/store/volume.h"
 #include "fs/protocol/csi_folder.h"
 
-#define CSI_IMPORTED "import"
+#define CSI_IMPORTED "import:" // and the ID of the file or directory
 
 enum csi_kind { CSI_BLOCK, CSI_MIGRATABLE, CSI_EXT4, CSI_XFS, CSI_DIRECTORY, CSI_KIND_COUNT };
 

@@ -267,7 +267,7 @@ struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
     handle->is_lost = file == NULL;
     handle->pass = file != NULL ? open_file_pass(file) : NULL;
     handle->flags = flags;
-    handle->kernel_size_max = UINT64_MAX; // an earlier worker has told it
+    fuse_sizes_join(server, handle);
     handle->settles_changes = server->config.outlives_worker && is_writable(handle);
     // Writable descriptors bypass the page cache (docs/internals/caching.md). So does strictatime,
     // because a read from the cache would not reach the daemon to update the access time.
@@ -336,7 +336,7 @@ struct fuse_handle *fuse_handle_new(struct fuse_request *request, struct open_fi
     const struct attributes *opened = &request->out.attributes;
     bool may_be_stale = server->is_successor && !operation_has_lent_pages(server->volume, file);
     struct fuse_handle *handle = fuse_handle_from_record(server, record_new(request, flags), file);
-    handle->kernel_size_max = fuse_sizes_at_open(server, opened);
+    fuse_sizes_note_opened(server, handle, opened);
     handle->reads_anew = may_be_stale || ((flags & O_NOATIME) == 0 &&
                                           operation_is_access_due(server->volume, opened));
     fuse_handle_note_opened(server, handle, opened);
@@ -357,6 +357,7 @@ static void unlist(struct fuse_server *server, struct fuse_handle *handle)
     fuse_deadlines_end(server, handle);
     LIST_REMOVE(handle, link);
     LIST_REMOVE(handle, bucket_link);
+    fuse_sizes_leave(handle);
     atomic_fetch_sub_explicit(&server->handle_count, 1, memory_order_relaxed);
     fuse_budgets_count(server->budgets, FUSE_BUDGET_FILES, handle->project, -1);
 }

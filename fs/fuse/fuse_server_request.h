@@ -93,7 +93,7 @@ struct fuse_handle {
     _Atomic bool has_marked;               // other nodes can tell that it changes the file
     _Atomic bool awaits_locks;             // it continues once a reader has released its lock
     uint64_t volatile_count;               // how often a change was answered without that
-    _Atomic uint64_t kernel_size_max;      // the largest size that the kernel may have been told
+    struct kernel_size *kernel_size;       // shared by the handles of its inode
     struct {
         uint64_t at_ns; // 0: none
         TAILQ_ENTRY(fuse_handle) link;
@@ -306,7 +306,8 @@ struct fuse_server {
     bool keeps_pages; // data may be lent; from the start on
     struct told_size {
         uint64_t inode, size;
-    } told_sizes[FUSE_TOLD_SIZES]; // the latest ones, by inode number
+    } told_sizes[FUSE_TOLD_SIZES];                              // the latest ones, by inode number
+    LIST_HEAD(, kernel_size) kernel_sizes[FUSE_HANDLE_BUCKETS]; // by fuse_handle_bucket
     LIST_HEAD(, size_correction) size_corrections;
     uint32_t size_correction_count;
     uint64_t unlocked_until; // in the intent log: a lock was released before these were durable
@@ -381,7 +382,12 @@ void fuse_server_commit_for_others(struct fuse_server *server);
 // The kernel's sizes (fuse_server_sizes.c). Core: a reply will have these attributes. `is_taken`:
 // the kernel cannot discard them.
 void fuse_sizes_note_told(struct fuse_server *server, const struct attributes *told, bool is_taken);
-uint64_t fuse_sizes_at_open(const struct fuse_server *server, const struct attributes *opened);
+// Core: from a handle's beginning to its end. The kernel may believe any size until a new handle
+// is noted as opened.
+void fuse_sizes_join(struct fuse_server *server, struct fuse_handle *handle);
+void fuse_sizes_note_opened(const struct fuse_server *server, struct fuse_handle *handle,
+                            const struct attributes *opened);
+void fuse_sizes_leave(struct fuse_handle *handle);
 // Any thread: whether the kernel may expect more than `bytes` of this page read.
 bool fuse_sizes_is_read_too_short(const struct fuse_handle *handle, uint64_t offset, size_t length,
                                   size_t bytes);

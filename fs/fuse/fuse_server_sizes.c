@@ -13,10 +13,12 @@
 // helper has made the kernel ask for the size and has seen it arrive (fs/guard/guard_size.h).
 #include "fs/fuse/fuse_server_request.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/memory.h"
 #include "base/runtime/environment.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/volume/volume.h"
@@ -34,13 +36,60 @@ struct size_correction {
 
 // --- what the kernel may believe -----------------------------------------------------------------
 
-static void set_bounds(struct fuse_server *server, uint64_t inode, uint64_t size, bool is_exact)
+// One for each open inode: a pod may have thousands of handles of a file.
+struct kernel_size {
+    LIST_ENTRY(kernel_size) link;
+    uint64_t inode;
+    size_t handle_count;
+    _Atomic uint64_t max; // the largest that the kernel may have been told
+};
+
+static struct kernel_size *find(const struct fuse_server *server, uint64_t inode)
 {
-    struct fuse_handle *handle;
-    LIST_FOREACH (handle, &server->handle_buckets[fuse_handle_bucket(inode)], bucket_link) {
-        if (handle->inode == inode && (is_exact || size > atomic_load(&handle->kernel_size_max)))
-            atomic_store(&handle->kernel_size_max, size);
+    struct kernel_size *each;
+    LIST_FOREACH (each, &server->kernel_sizes[fuse_handle_bucket(inode)], link) {
+        if (each->inode == inode)
+            return each;
     }
+    return NULL;
+}
+
+static void set_bound(struct kernel_size *bound, uint64_t size, bool is_exact)
+{
+    if (bound != NULL && (is_exact || size > atomic_load(&bound->max)))
+        atomic_store(&bound->max, size);
+}
+
+void fuse_sizes_join(struct fuse_server *server, struct fuse_handle *handle)
+{
+    struct kernel_size *bound = find(server, handle->inode);
+    if (bound == NULL) {
+        bound = memory_new(sizeof(*bound));
+        bound->inode = handle->inode;
+        bound->max = UINT64_MAX; // an earlier worker may have told it
+        LIST_INSERT_HEAD(&server->kernel_sizes[fuse_handle_bucket(handle->inode)], bound, link);
+    }
+    bound->handle_count++;
+    handle->kernel_size = bound;
+}
+
+// The file may have shrunk between the lookup and the open.
+void fuse_sizes_note_opened(const struct fuse_server *server, struct fuse_handle *handle,
+                            const struct attributes *opened)
+{
+    const struct told_size *told = &server->told_sizes[opened->inode % FUSE_TOLD_SIZES];
+    set_bound(handle->kernel_size,
+              MAX((uint64_t)opened->stat.st_size, told->inode == opened->inode ? told->size : 0),
+              handle->kernel_size->handle_count == 1);
+}
+
+void fuse_sizes_leave(struct fuse_handle *handle)
+{
+    struct kernel_size *bound = handle->kernel_size;
+    if (--bound->handle_count > 0)
+        return;
+    LIST_REMOVE(bound, link);
+    free(bound);
 }
 
 void fuse_sizes_note_told(struct fuse_server *server, const struct attributes *told, bool is_taken)
@@ -49,14 +98,7 @@ void fuse_sizes_note_told(struct fuse_server *server, const struct attributes *t
         return;
     const uint64_t size = (uint64_t)told->stat.st_size;
     server->told_sizes[told->inode % FUSE_TOLD_SIZES] = (struct told_size){told->inode, size};
-    set_bounds(server, told->inode, size, is_taken);
-}
-
-// The file may have shrunk between the lookup and the open.
-uint64_t fuse_sizes_at_open(const struct fuse_server *server, const struct attributes *opened)
-{
-    const struct told_size *told = &server->told_sizes[opened->inode % FUSE_TOLD_SIZES];
-    return MAX((uint64_t)opened->stat.st_size, told->inode == opened->inode ? told->size : 0);
+    set_bound(find(server, told->inode), size, is_taken);
 }
 
 // The kernel reads no page that lies wholly behind its size.
@@ -64,7 +106,7 @@ bool fuse_sizes_is_read_too_short(const struct fuse_handle *handle, uint64_t off
                                   size_t bytes)
 {
     return bytes < length && (length - bytes >= (size_t)getpagesize() ||
-                              offset + bytes < atomic_load(&handle->kernel_size_max));
+                              offset + bytes < atomic_load(&handle->kernel_size->max));
 }
 
 // --- correcting it -------------------------------------------------------------------------------
